@@ -30,7 +30,7 @@ import {
   userRecord,
 } from './records.ts';
 import { type SiteRestore, siteRestoreRecord } from './recovery/site-restore.ts';
-import { type Schedule, scheduleRecord } from './schedules/records.ts';
+import { type KnownPromotion, knownPromotion, type Schedule, scheduleRecord } from './schedules/records.ts';
 import { type Standby, standbyRecord } from './standby/records.ts';
 import type { StoredEntry } from './state.ts';
 import { type TrashRecord, trashRecord } from './volumes/trash-records.ts';
@@ -49,6 +49,7 @@ export interface Entries {
   readonly invitation: Invitation;
   readonly mute: HealthMute;
   readonly node: NodeRecord;
+  readonly promotion: KnownPromotion;
   readonly removal: Removal;
   readonly removedNode: RemovedNode;
   readonly schedule: Schedule;
@@ -71,6 +72,7 @@ export const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Ki
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
   mute: { schema: healthMute, keyOf: ({ code }) => `m/${code}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
+  promotion: { schema: knownPromotion, keyOf: ({ id }) => `p/${id}` },
   removal: { schema: removalRecord, keyOf: ({ id }) => `x/${hex16(id)}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
   schedule: { schema: scheduleRecord, keyOf: ({ scheduleId }) => `j/${scheduleId}` },
@@ -98,6 +100,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   k: 's3Secret',
   m: 'mute',
   n: 'node',
+  p: 'promotion',
   r: 'removedNode',
   s: 'tokenSecret',
   t: 'token',

@@ -39,7 +39,7 @@ import type {
 } from './records.ts';
 import { incarnationOf } from './recovery/recovery.ts';
 import type { SiteRestore } from './recovery/site-restore.ts';
-import type { Schedule } from './schedules/records.ts';
+import type { KnownPromotion, Schedule } from './schedules/records.ts';
 import type { Standby } from './standby/records.ts';
 import type { ReplicaRecord } from './standby/replicas.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
@@ -369,11 +369,16 @@ export class Registry implements StateMachine {
     return [...this.state.accounts.values()];
   }
 
-  /** The last site restore into this cluster. */
   get standby(): Standby | null {
     return this.state.standby;
   }
 
+  /** The promotions of other clusters that this one has accepted, or that a failback may take back. */
+  get promotions(): ReadonlyMap<string, KnownPromotion> {
+    return this.state.promotions;
+  }
+
+  /** The last site restore into this cluster. */
   replicas(): ReplicaRecord[] {
     return this.state.replicas();
   }

@@ -31,7 +31,7 @@ import type {
   VolumeRecord,
 } from './records.ts';
 import type { SiteRestore } from './recovery/site-restore.ts';
-import type { Schedule } from './schedules/records.ts';
+import type { KnownPromotion, Schedule } from './schedules/records.ts';
 import type { Standby } from './standby/records.ts';
 import type { ReplicaRecord } from './standby/replicas.ts';
 import { UndoLog } from './undo-log.ts';
@@ -92,6 +92,7 @@ export class State {
   private readonly tokens = new Map<string, Token>();
   private readonly removedMaps = new Map<VolumeId, Removal>();
   private readonly schedulesById = new Map<string, Schedule>();
+  private readonly promotionsById = new Map<string, KnownPromotion>();
   private readonly damageEntries = new Map<string, DamageEntry>();
   private readonly mutesByCode = new Map<string, HealthMute>();
   private readonly accountsByName = new Map<string, AccountIdentity>();
@@ -135,6 +136,7 @@ export class State {
     for (const { kind, value } of stored) if (kind === 'token') state.tokens.set(value.tokenId, freeze(value));
     for (const { kind, value } of stored)
       if (kind === 'schedule') state.schedulesById.set(value.scheduleId, freeze(value));
+    for (const { kind, value } of stored) if (kind === 'promotion') state.promotionsById.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'tokenSecret') state.secret = value.secret;
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
     for (const { kind, value } of stored) if (kind === 'mute') state.mutesByCode.set(value.code, freeze(value));
@@ -168,6 +170,7 @@ export class State {
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
       ...this.mutes().map((value) => ({ kind: 'mute', value }) as const),
       ...Array.from(this.nodes.values(), (value) => ({ kind: 'node', value }) as const),
+      ...Array.from(this.promotionsById.values(), (value) => ({ kind: 'promotion', value }) as const),
       ...Array.from(this.removed.values(), (value) => ({ kind: 'removedNode', value }) as const),
       ...Array.from(this.removedMaps.values(), (value) => ({ kind: 'removal', value }) as const),
       ...Array.from(this.tokens.values(), (value) => ({ kind: 'token', value }) as const),
@@ -323,6 +326,18 @@ export class State {
     this.write('schedule', schedule);
     this.pendingEvents.push({ kind: 'schedule', scheduleId: schedule.scheduleId });
     return schedule;
+  }
+
+  get promotions(): ReadonlyMap<string, KnownPromotion> {
+    return this.promotionsById;
+  }
+
+  /** An accepted promotion stays accepted. */
+  putPromotion({ id, clusterId, isAccepted }: KnownPromotion): void {
+    if (this.promotionsById.get(id)?.isAccepted) return;
+    const promotion = freeze({ id, clusterId, isAccepted });
+    this.undo.set(this.promotionsById, id, promotion);
+    this.write('promotion', promotion);
   }
 
   removeSchedule(schedule: Schedule): Schedule {

@@ -151,6 +151,8 @@ export const FATES = {
     ...same('startedAt', 'clusterId', 'isComplete', 'isConfirmed', 'scheduleIds', 'tokenIds', 'adoptedClusterIds'),
   }],
 
+  // One that only the lost history has accepted pauses its schedule again.
+  promotion: ['keep', 'ignore', 'omit', same('id', 'clusterId', 'isAccepted')],
   // If the lost history has promoted it, its volumes are adopted as ordinary ones, and no promotion replaces them.
   standby: ['keep', 'ignore', 'omit', {
     ...same('standbyId', 'schedule', 'clusterId', 'createdAt'),

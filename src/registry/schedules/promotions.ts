@@ -3,10 +3,10 @@ import { z } from 'zod';
 import { FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { checkTime } from '../names.ts';
-import { promotionNotice, type Schedule, scheduleRecord } from './records.ts';
-import { scheduleOf } from './schedules.ts';
+import { knownPromotion, promotionNotice, type Schedule, scheduleRecord } from './records.ts';
+import { keepAcceptedPromotions, scheduleOf } from './schedules.ts';
 
-/** The oldest are dropped. If the target still has one of them, the schedule pauses again. */
+/** The oldest are dropped. Below level 7, the schedule pauses again if the target still has one of them. */
 const MAX_PROMOTIONS = 64;
 
 export const promotionCommands = {
@@ -20,6 +20,7 @@ export const promotionCommands = {
       const { promotions = [] } = schedule;
       const known = promotions.find(({ id }) => id === promotion.id);
       if (known?.isAccepted || (known && schedule.paused)) return schedule;
+      if (state.promotions.get(promotion.id)?.isAccepted) return schedule;
       const all = known ? promotions : [...promotions, { ...promotion, isAccepted: false }].slice(-MAX_PROMOTIONS);
       return state.putSchedule({ ...schedule, paused: true, promotions: all });
     },
@@ -35,9 +36,21 @@ export const promotionCommands = {
       const promotions = schedule.promotions?.map((each) =>
         ids.includes(each.id) ? { ...each, isAccepted: true } : each,
       );
-      return promotions === undefined ? schedule : state.putSchedule({ ...schedule, promotions });
+      if (promotions === undefined) return schedule;
+      return keepAcceptedPromotions(state, state.putSchedule({ ...schedule, promotions }));
     },
     FEATURES.standby,
+  ),
+
+  /** Needs no schedule, which an operator may have removed before the failback. */
+  rememberPromotions: command(
+    { promotions: z.array(knownPromotion) },
+    z.null(),
+    (state, { promotions }) => {
+      for (const promotion of promotions) state.putPromotion(promotion);
+      return null;
+    },
+    FEATURES.knownPromotions,
   ),
 };
 

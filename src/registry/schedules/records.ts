@@ -94,6 +94,9 @@ export const backupDamage = runOutcome.shape.verification.unwrap().omit({ cursor
 /** Another cluster has promoted its standby of a schedule. */
 export const promotionNotice = z.strictObject({ id: z.string(), clusterId: z.string(), noticedAt: time });
 
+/** Level 7. The cluster keeps it for good, because a later schedule of the same name finds it in the target again. */
+export const knownPromotion = z.strictObject({ id: z.string(), clusterId: z.string(), isAccepted: z.boolean() });
+
 export const scheduleRecord = z.strictObject({
   ...basics,
   /** The start of the unfinished run, which every new leader continues. */
@@ -111,6 +114,7 @@ export const scheduleRecord = z.strictObject({
   promotions: z.array(promotionNotice.extend({ isAccepted: z.boolean() })).exactOptional(),
 });
 
+export type KnownPromotion = Frozen<z.output<typeof knownPromotion>>;
 export type OptionalSetting = z.output<typeof optionalSetting>;
 export type Retention = Frozen<z.output<typeof retention>>;
 export type RunOutcome = Frozen<z.output<typeof runOutcome>>;

@@ -3,7 +3,7 @@
  * that a run starts once, takes one snapshot of each volume, and prunes only snapshots of its own schedule.
  */
 import { z } from 'zod';
-import { FEATURES, type VolumeId } from '../../base/index.ts';
+import { FEATURES, supports, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
@@ -89,7 +89,7 @@ export const scheduleCommands = {
   removeSchedule: command(
     { scheduleId },
     scheduleRecord,
-    (state, { scheduleId }) => state.removeSchedule(scheduleOf(state, scheduleId)),
+    (state, { scheduleId }) => state.removeSchedule(keepAcceptedPromotions(state, scheduleOf(state, scheduleId))),
     FEATURES.schedules,
   ),
 
@@ -209,6 +209,13 @@ export function checkNewSchedule(schedules: ReadonlyMap<string, Schedule>, sched
     const hint = 'remove one with `archipelago schedule rm`';
     throw refusal('conflict', `the cluster has ${MAX_SCHEDULES} schedules, which is the limit`, hint);
   }
+}
+
+/** Copies them to the entries that outlast the schedule, and returns it. */
+export function keepAcceptedPromotions(state: State, schedule: Schedule): Schedule {
+  if (supports(state.level, 'knownPromotions'))
+    for (const promotion of schedule.promotions ?? []) if (promotion.isAccepted) state.putPromotion(promotion);
+  return schedule;
 }
 
 /** A recovery may have lost a protection, a rename, a higher `keep` or the removal of a schedule. */

@@ -201,7 +201,11 @@ export const standbyCommands = {
       const standby = standbyOf(state, standbyId);
       checkTime(promotedAt);
       if (standby.promotion !== null) return standby;
-      const earlierIds = [...state.schedules.values()].flatMap(openPromotionsOf).map(({ id }) => id);
+      const noticedIds = [...state.schedules.values()].flatMap(openPromotionsOf).map(({ id }) => id);
+      const others = [...state.promotions.values()].filter(
+        ({ id, isAccepted }) => !isAccepted && !noticedIds.includes(id),
+      );
+      const earlierIds = [...noticedIds, ...others.map(({ id }) => id)];
       return state.putStandby({
         ...standby,
         problem: null,

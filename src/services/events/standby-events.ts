@@ -35,4 +35,5 @@ export const STANDBY_EVENTS = {
     details: { schedule: name, clusterId: promotion.clusterId },
   }),
   acceptPromotions: null,
+  rememberPromotions: null,
 } satisfies Partial<Describers>;

@@ -13,7 +13,7 @@ export async function noticePromotions(
   let current = schedule;
   for (const { id, clusterId } of marks) {
     const known = current.promotions?.find((each) => each.id === id);
-    if (known?.isAccepted || (known && current.paused)) continue;
+    if (known?.isAccepted || (known && current.paused) || cluster.registry.promotions.get(id)?.isAccepted) continue;
     const promotion = { id, clusterId, noticedAt: cluster.now() };
     current = await cluster.propose({ type: 'noticePromotion', scheduleId: schedule.scheduleId, promotion });
   }

@@ -59,6 +59,7 @@ const validValues = (version: Version): Overrides => ({
   'collection.suspended': undefined,
   'invitation.id': 'id',
   'mute.code': 'code',
+  'promotion.id': 'id',
   'removal.id': 50,
   'removedNode.name': 'removed',
   'schedule.name': `nightly${version}`,

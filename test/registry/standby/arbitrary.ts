@@ -17,6 +17,7 @@ export const STANDBY_TYPES = [
   'promoteReplica',
   'noticePromotion',
   'acceptPromotions',
+  'rememberPromotions',
 ] as const;
 
 type StandbyType = (typeof STANDBY_TYPES)[number];
@@ -53,6 +54,7 @@ export function standbyCommandFor(
     promoteReplica: { standbyId, volume: publicationOf(ids[0] ?? volume, name) },
     noticePromotion: { scheduleId, promotion: { id: name, clusterId: 'other', noticedAt: NOON } },
     acceptPromotions: { scheduleId, ids: [name] },
+    rememberPromotions: { promotions: [{ id: name, clusterId: 'other', isAccepted: flag }] },
   }[type];
   return { type, ...fields } as Command;
 }

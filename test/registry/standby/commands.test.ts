@@ -84,3 +84,22 @@ it('pauses a schedule for each promotion that was not accepted', () => {
   harness.do({ type: 'acceptPromotions', scheduleId, ids: ['one'] });
   expect([resume().paused, notice('one'), notice('two')]).toEqual([undefined, undefined, true]);
 });
+
+it('never pauses a later schedule of the same name for an accepted promotion', () => {
+  const { harness } = following();
+  const create = (scheduleId: string) =>
+    harness.do({ type: 'createSchedule', schedule: { ...definition('mirror'), scheduleId } }).scheduleId;
+  const notice = (scheduleId: string, id: string) =>
+    harness.do({ type: 'noticePromotion', scheduleId, promotion: { id, clusterId: 'second', noticedAt: NOON } }).paused;
+  const first = create('1'.repeat(16));
+  for (const id of ['accepted', 'open']) notice(first, id);
+  harness.do({ type: 'acceptPromotions', scheduleId: first, ids: ['accepted'] });
+  harness.do({ type: 'removeSchedule', scheduleId: first });
+  // This entry may commit late.
+  harness.do({ type: 'rememberPromotions', promotions: [{ id: 'accepted', clusterId: 'second', isAccepted: false }] });
+  const second = create('2'.repeat(16));
+  expect([notice(second, 'accepted'), notice(second, 'open')]).toEqual([undefined, true]);
+  expect([...harness.reload().promotions.values()]).toEqual([
+    { id: 'accepted', clusterId: 'second', isAccepted: true },
+  ]);
+});
