@@ -101,6 +101,7 @@ const scheduleView = (z: Zod) =>
     pruningSuspended: z.boolean().describe('true from a recovery until an update sets the retention'),
     lastRun: z
       .object({
+        id: z.string().optional().describe('only for backups: as in `backup runs` and `standby promote --run`'),
         startedAt: timestamp(z),
         finishedAt: timestamp(z),
         ok: z.boolean(),

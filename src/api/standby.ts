@@ -48,6 +48,7 @@ const standbyView = (z: Zod) =>
         promoted: z.boolean(),
       }),
     ),
+    warnings: z.array(z.string()).describe('why writes may be missing although nothing has failed'),
   });
 
 export type Promotion = Infer<typeof promotion>;
@@ -79,7 +80,7 @@ export const standbyOperations = {
         key: targetKey(z),
         cluster: z.string().min(1).max(64).optional().describe('the start of its id, if several have this schedule'),
       }),
-    response: (z) => standbyView(z).extend({ warnings: z.array(z.string()) }),
+    response: standbyView,
   },
   stopStandby: {
     route: 'DELETE /v1/standby',
@@ -103,7 +104,10 @@ export const standbyOperations = {
         labels: z.record(z.string(), z.string()).optional().describe('selects volumes by their labels at the primary'),
       }),
     response: (z) =>
-      z.object({ volumes: z.array(z.object({ id: z.string(), name: z.string(), snapshotAt: timestamp(z) })) }),
+      z.object({
+        volumes: z.array(z.object({ id: z.string(), name: z.string(), snapshotAt: timestamp(z) })),
+        warnings: z.array(z.string()),
+      }),
   },
   promoteStandby: {
     route: 'POST /v1/standby/promotion',
@@ -112,7 +116,7 @@ export const standbyOperations = {
     body: (z) =>
       z.strictObject({
         dryRun: z.boolean().default(false),
-        run: backupId(z).optional().describe('refuse unless this is the applied run'),
+        run: backupId(z).optional().describe('refuse unless the standby has the data of this run'),
         acceptLoss: z.boolean().default(false).describe('promote although no whole run was applied'),
         force: z.boolean().default(false).describe('take names that are reserved for the clients of replaced volumes'),
         reuse: z.array(z.string().max(64)).max(10_000).default([]).describe('accounts that have the same tenant here'),

@@ -5,8 +5,10 @@
 
 import { operationOf } from '../../backup/operations.ts';
 import { trackProgress } from '../../backup/progress.ts';
+import { type ComparisonRequest, compareRun } from '../../backup/site/run-comparison.ts';
+import { listPromotions } from '../../backup/standby-marks.ts';
 import { jobServer } from '../../daemon/job/serve.ts';
-import { BACKUP_JOB, classOf } from './methods.ts';
+import { BACKUP_JOB, classOf, type TargetCall } from './methods.ts';
 import { prepareNodeTarget, withNodeTarget } from './node-target.ts';
 
 /** A query must report its error before its HTTP request times out. */
@@ -21,6 +23,8 @@ export const serveBackup = jobServer(BACKUP_JOB, async ({ operation, call }, job
   return withNodeTarget<unknown>(call, { ...patience, ...progress.transport, clock, signal }, (opened) => {
     const context = { ...opened, ...progress.context };
     if (operation === 'prepare') return prepareNodeTarget(call, context);
+    if (operation === 'listPromotions') return listPromotions(context.target);
+    if (operation === 'compareRun') return compareRun(call as TargetCall & ComparisonRequest, context);
     const host = { client: async () => opened.client, isJob: true, readsPast: call.target.access?.asOf !== undefined };
     return operationOf(operation).run(call, context, host);
   });

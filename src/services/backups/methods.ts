@@ -4,6 +4,8 @@ import type { TargetAccess } from '../../api/backups/backups.ts';
 import type { TransferProgress } from '../../api/client/transfer-job.ts';
 import type { VolumeSelection } from '../../backup/identity.ts';
 import { type OperationName, operationOf, type RequestOf, type ResultOf } from '../../backup/operations.ts';
+import type { ComparisonRequest, RunComparison } from '../../backup/site/run-comparison.ts';
+import type { PromotionMark } from '../../backup/standby-marks.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 
 export interface TargetReference {
@@ -45,11 +47,17 @@ export interface PreparedTarget {
 export type BackupOperations = { [Name in OperationName]: { request: RequestOf<Name>; result: ResultOf<Name> } } & {
   /** Checks that the target is writable, and stores its key. Creates the target unless the call has an id. */
   prepare: { request: Preparation; result: PreparedTarget };
+  listPromotions: { request: object; result: PromotionMark[] };
+  compareRun: { request: ComparisonRequest; result: RunComparison };
 };
 
 export type BackupOperation = keyof BackupOperations;
 
-export const classOf = (name: BackupOperation) => (name !== 'prepare' && operationOf(name).job ? 'transfer' : 'query');
+/** Returns false for the queries that only a node makes. */
+const hasRoute = (name: BackupOperation): name is OperationName =>
+  !['prepare', 'listPromotions', 'compareRun'].includes(name);
+
+export const classOf = (name: BackupOperation) => (hasRoute(name) && operationOf(name).job ? 'transfer' : 'query');
 
 const BACKUP_PARENT = { progressed: jobMethod<TransferProgress>() };
 

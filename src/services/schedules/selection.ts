@@ -54,7 +54,7 @@ export function splitGroupWarnings(registry: Registry, schedule: Schedule): stri
   ];
 }
 
-export function quoteNames(volumes: readonly VolumeRecord[]): string {
+export function quoteNames(volumes: readonly Pick<VolumeRecord, 'name'>[]): string {
   return abbreviate(volumes.map(({ name }) => `'${name}'`).join(', '), MAX_NAMES_CHARACTERS);
 }
 

@@ -1,6 +1,7 @@
 /** Schedules as the admin API shows them. */
 
 import type { ScheduleView } from '../../api/admin.ts';
+import { scheduledRunId } from '../../backup/history/timeline.ts';
 import type { Registry, Schedule } from '../../registry/index.ts';
 import { openPromotionsOf } from '../../registry/index.ts';
 import { dueMs, nextMatchMs, overdueMs } from './cron.ts';
@@ -47,10 +48,11 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
   };
 }
 
-function lastRunView({ last, target }: Schedule): ScheduleView['lastRun'] {
+function lastRunView({ scheduleId, name, last, target }: Schedule): ScheduleView['lastRun'] {
   if (last === null) return null;
   const { verification, failures, bases: _bases, ...counts } = last;
-  const view = { ...counts, ok: failures.length === 0, failures: [...failures] };
+  const id = target && scheduledRunId({ id: scheduleId, name, run: last.startedAt });
+  const view = { ...(id && { id }), ...counts, ok: failures.length === 0, failures: [...failures] };
   // The findings about a replaced target do not apply to the new one.
   if (verification === undefined || verification.targetId !== target?.id) return view;
   const { targetId: _, damagedVolumes, ...progress } = verification;

@@ -1,7 +1,65 @@
 /** In a failback, the schedules that the other site has superseded cover the current volumes again. */
+import { type PromotionMark, scheduleKeyOf } from '../../backup/standby-marks.ts';
+import { supports } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { openPromotionsOf, type Registry, type Schedule, type Standby } from '../../registry/index.ts';
+import type { BackupProcesses } from '../backups/processes.ts';
 import { awaitsRestore } from '../schedules/incomplete-restore.ts';
+import { acceptPromotions, noticePromotions } from '../schedules/promotions.ts';
 import { quoteNames, volumesOf } from '../schedules/selection.ts';
+
+/** The marks that one target has, as the cluster with `clusterId` has read them. */
+interface TargetMarks {
+  readonly clusterId: string;
+  readonly targetId: string;
+  readonly marks: readonly PromotionMark[];
+}
+
+/** Pauses the superseded schedules, and remembers the promotions that a failback would take back. */
+export async function noticeMarks(cluster: ClusterAccess, { clusterId, targetId, marks }: TargetMarks): Promise<void> {
+  const { registry } = cluster;
+  for (const schedule of [...registry.schedules.values()]) {
+    const own = marks.filter(({ scheduleKey }) => scheduleKey === scheduleKeyOf(clusterId, schedule.name));
+    if (schedule.target?.id === targetId) await noticePromotions(cluster, schedule, own);
+  }
+  const promotions = marks
+    .filter((mark) => mark.clusterId === registry.standby?.clusterId && !registry.promotions.has(mark.id))
+    .map(({ id, clusterId }) => ({ id, clusterId, isAccepted: false }));
+  if (promotions.length > 0 && supports(registry.level, 'knownPromotions'))
+    await cluster.propose({ type: 'rememberPromotions', promotions });
+}
+
+/** The other site may back up to another target than the one that has its promotion. An unreachable one is skipped. */
+export async function noticeOtherTargets(
+  cluster: ClusterAccess,
+  { clusterId, backupProcesses, signal }: { clusterId: string; backupProcesses: BackupProcesses; signal: AbortSignal },
+): Promise<void> {
+  const { registry } = cluster;
+  if (!registry.replicas().some(({ replica }) => replica.settings.restoredFrom?.clusterId === clusterId)) return;
+  const targets = new Map(
+    [...registry.schedules.values()].flatMap(({ target }) => (target ? [[target.id, target]] : [])),
+  );
+  targets.delete(registry.standby?.target.id ?? '');
+  await Promise.allSettled(
+    Array.from(targets.values(), async (target) => {
+      const marks = await backupProcesses.run('listPromotions', { target }, { signal });
+      await noticeMarks(cluster, { clusterId, targetId: target.id, marks });
+    }),
+  );
+}
+
+/** Accepts the promotions that this one has reversed, and resumes the schedules that they had superseded. */
+export async function takeBack(cluster: ClusterAccess, standby: Standby, superseded: readonly Schedule[]) {
+  const promotions = (standby.promotion?.earlierIds ?? [])
+    .flatMap((id) => cluster.registry.promotions.get(id) ?? [])
+    .filter(({ clusterId, isAccepted }) => clusterId === standby.clusterId && !isAccepted)
+    .map((promotion) => ({ ...promotion, isAccepted: true }));
+  if (promotions.length > 0) await cluster.propose({ type: 'rememberPromotions', promotions });
+  for (const schedule of superseded) {
+    await acceptPromotions(cluster, schedule);
+    await cluster.propose({ type: 'resumeSchedule', scheduleId: schedule.scheduleId, resumedAt: cluster.now() });
+  }
+}
 
 /** Returns the schedules that this promotion resumes. A repetition never reverses a later promotion elsewhere. */
 export function findSuperseded(registry: Registry, { clusterId, promotion }: Standby): Schedule[] {

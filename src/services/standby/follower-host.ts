@@ -1,6 +1,5 @@
 /** The leader's side of one follower process: it starts each pass, and records its outcome. */
 
-import { scheduleKeyOf } from '../../backup/standby-marks.ts';
 import {
   ArchipelagoError,
   abbreviate,
@@ -15,7 +14,7 @@ import { doubtOf, replicasOf, type Standby } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
 import { identityOf, siblingsOf } from '../backups/bases.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
-import { noticePromotions } from '../schedules/promotions.ts';
+import { noticeMarks } from './failback.ts';
 import { type PassReport, type PassState, type Predecessor, STANDBY_JOB, type StandbyParent } from './methods.ts';
 
 export const POLL_MS = 10_000;
@@ -99,12 +98,7 @@ export class FollowerHost {
         });
         return names;
       },
-      noticePromotions: async ({ marks }) => {
-        for (const schedule of [...cluster.registry.schedules.values()]) {
-          const own = marks.filter(({ scheduleKey }) => scheduleKey === scheduleKeyOf(clusterId, schedule.name));
-          if (schedule.target?.id === this.standby.target.id) await noticePromotions(cluster, schedule, own);
-        }
-      },
+      noticePromotions: ({ marks }) => noticeMarks(cluster, { clusterId, targetId: this.standby.target.id, marks }),
       progressed,
       waiting: ({ problem }) => {
         this.outage = problem;
@@ -132,7 +126,8 @@ export class FollowerHost {
       return { ...replica, id: record.id, blockSizeBytes: record.blockSizeBytes, isUsable: doubtOf(record) === null };
     });
     this.hadReplicas = replicas.length > 0;
-    const promotions = [...registry.schedules.values()].flatMap(({ promotions = [] }) => promotions);
+    const noticed = [...registry.schedules.values()].flatMap(({ promotions = [] }) => promotions);
+    const promotions = [...noticed, ...registry.promotions.values()];
     const acceptedPromotionIds = promotions.flatMap(({ id, isAccepted }) => (isAccepted ? id : []));
     return { standby: this.standby, isStopped: this.isStopped, replicas, acceptedPromotionIds };
   }

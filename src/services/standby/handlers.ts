@@ -9,6 +9,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import { prepareTarget, type ScheduleOptions } from '../schedules/targets.ts';
+import { noticeOtherTargets } from './failback.ts';
 import { type PromotionOptions, promote, requireStandby } from './promotion.ts';
 import { chooseCluster } from './source.ts';
 import { standbyView } from './views.ts';
@@ -30,7 +31,13 @@ export function standbyHandlers(cluster: ClusterAccess, options: Options) {
       return { ...view(), warnings };
     },
     stopStandby: ({ query }) => stop(cluster, query.removeReplicas),
-    syncStandby: () => startJob('standby-sync', null, ({ signal }) => sync(cluster, signal).then(view)),
+    syncStandby: () =>
+      startJob('standby-sync', null, async ({ signal }) => {
+        await sync(cluster, signal);
+        const { config, backupProcesses } = options;
+        await noticeOtherTargets(cluster, { clusterId: config.clusterId, backupProcesses, signal });
+        return view();
+      }),
     drillStandby: ({ body }) => drill(cluster, body),
     promoteStandby: ({ body }) => startJob('standby-promote', null, (job) => promote(cluster, options, body, job)),
   } satisfies Partial<AdminHandlers>;
@@ -67,6 +74,9 @@ async function follow(
     warnings.push(`${lack} yet${others}`);
   }
   const standby = { standbyId: randomBytes(8).toString('hex'), target, schedule, clusterId, createdAt: cluster.now() };
+  // Nothing is lost with a standby that has never found a run, as after a typing error.
+  if (present?.clusterId === null && present.promotion === null)
+    await cluster.propose({ type: 'stopStandby', standbyId: present.standbyId, removesReplicas: false });
   await cluster.propose({ type: 'followStandby', standby });
   return warnings;
 }
@@ -122,13 +132,17 @@ function drill(
         });
       for (const record of records) refuseDoubtful(record);
       const command = { ids: records.map(({ id }) => id), suffix, labels: DRILL_LABELS, createdAt: cluster.now() };
-      const ids = await cluster.propose({ type: 'cloneReplicas', ...command });
+      const ids = await cluster.propose({ type: 'cloneReplicas', ...command }).catch((error: unknown) => {
+        if (!(error instanceof ArchipelagoError && error.code === 'exists')) throw error;
+        const hint = 'remove the clones of the earlier drill, or choose another --suffix';
+        throw new ArchipelagoError('exists', error.message, { hint });
+      });
       const volumes = records.map(({ replica }, place) => ({
         id: String(ids[place]),
         name: replica.settings.name + suffix,
         snapshotAt: replica.snapshotAt,
       }));
-      return { volumes };
+      return { volumes, warnings: standbyView(registry, clock.wallMs()).warnings };
     },
   );
 }

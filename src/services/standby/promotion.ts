@@ -8,17 +8,19 @@ import { ACCOUNT_LABEL, ArchipelagoError, CLAIM_LABEL, forEachBounded, GANETI_LA
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, type ReplicaRecord, refuseDoubtful, replicasOf, type Standby } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
-import { acceptPromotions } from '../schedules/promotions.ts';
+import type { BackupProcesses } from '../backups/processes.ts';
 import { accountRestoreHandlers } from '../site/accounts.ts';
 import { giveName } from '../volumes/reserved-names.ts';
 import { setAside } from '../volumes/setting-aside.ts';
-import { findSuperseded, strayWarnings } from './failback.ts';
+import { findSuperseded, strayWarnings, takeBack } from './failback.ts';
 import { findReplaced, replacedName } from './replaced-volumes.ts';
-import { pendingRunOf, promotedVolumeOf } from './views.ts';
+import { requireRun, SYNC_HINT } from './required-run.ts';
+import { pendingRunOf, promotedVolumeOf, standbySummary } from './views.ts';
+import { sourceWarnings } from './warnings.ts';
 
 const PARALLEL_VOLUMES = 16;
 
-export type PromotionOptions = AccountOptions;
+export type PromotionOptions = AccountOptions & { readonly backupProcesses: BackupProcesses };
 type Request = Input<'promoteStandby'>['body'];
 type Item = Promotion['volumes'][number];
 type Tenant = Awaited<ReturnType<AdminHandlers['restoreAccounts']>>[number];
@@ -46,7 +48,10 @@ export async function promote(
   const { registry } = cluster;
   const { dryRun } = request;
   const before = await requireStandby(cluster);
+  if (request.run !== undefined)
+    await requireRun(request.run, before, { registry, backupProcesses: options.backupProcesses, signal: job.signal });
   refuseLoss(before, request, currentReplicas(registry.replicas(), before).size);
+  const lagWarnings = before.applied ? sourceWarnings(standbySummary(registry, cluster.clock.wallMs())) : [];
   job.commit();
   const { standbyId } = before;
   const standby = dryRun
@@ -74,34 +79,29 @@ export async function promote(
   }
   const ok = volumes.every(({ state }) => state !== 'conflict' && state !== 'failed');
   const superseded = ok ? findSuperseded(registry, standby) : [];
-  for (const schedule of dryRun ? [] : superseded) {
-    await acceptPromotions(cluster, schedule);
-    await cluster.propose({ type: 'resumeSchedule', scheduleId: schedule.scheduleId, resumedAt: cluster.now() });
-  }
+  if (ok && !dryRun) await takeBack(cluster, standby, superseded);
   const resumedSchedules = superseded.map(({ name }) => name);
   const knownIds = new Set([...promoter.replacedIds, ...volumes.map(({ id }) => Number(id))]);
-  const warnings = [...runWarnings(standby), ...superseded.flatMap((each) => strayWarnings(registry, each, knownIds))];
+  const warnings = [
+    ...lagWarnings,
+    ...runWarnings(standby, request),
+    ...superseded.flatMap((each) => strayWarnings(registry, each, knownIds)),
+  ];
   volumes.sort((a, b) => (a.name < b.name ? -1 : 1));
   return { ok, dryRun, appliedRun: standby.applied?.run ?? null, volumes, resumedSchedules, warnings };
 }
 
-function refuseLoss({ applied, promotion }: Standby, { run, acceptLoss }: Request, replicas: number): void {
-  const hint = 'run `archipelago standby sync`, and check `standby status`';
-  if (run !== undefined && run !== applied?.run)
-    throw new ArchipelagoError(
-      'conflict',
-      `the standby has applied ${applied ? `run ${applied.run}` : 'no run'}, not ${run}`,
-      { hint },
-    );
+function refuseLoss({ applied, promotion }: Standby, { acceptLoss }: Request, replicas: number): void {
   if (promotion !== null || (replicas > 0 && (applied !== null || acceptLoss))) return;
   throw new ArchipelagoError('conflict', 'the standby has not applied a whole run yet', {
-    hint: replicas === 0 ? hint : `${hint}; --i-accept-loss promotes the volumes that it has`,
+    hint: replicas === 0 ? SYNC_HINT : `${SYNC_HINT}; --i-accept-loss promotes the volumes that it has`,
   });
 }
 
-function runWarnings(standby: Standby): string[] {
+function runWarnings(standby: Standby, { run }: Request): string[] {
   if (standby.applied === null) return ['the standby has applied no whole run, so volumes may be missing'];
-  const pending = pendingRunOf(standby);
+  // The operator has named the last run with writes. The pause of the schedule may have cancelled a later one.
+  const pending = run === undefined ? pendingRunOf(standby) : null;
   return pending === null ? [] : [`the newer run ${pending} was not applied as a whole, so its writes may be missing`];
 }
 

@@ -9,6 +9,7 @@ import {
   type Standby,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { sourceWarnings } from './warnings.ts';
 
 const NONE: StandbySummary = {
   ...{
@@ -57,7 +58,9 @@ export function standbyView(registry: Registry, wallMs: number): StandbyView {
       return { name: settings.name, snapshot, backup, snapshotAt, size, promoted: state === 'promoted' };
     },
   );
-  return { ...standbySummary(registry, wallMs), volumes: volumes.sort((a, b) => (a.name < b.name ? -1 : 1)) };
+  volumes.sort((a, b) => (a.name < b.name ? -1 : 1));
+  const summary = standbySummary(registry, wallMs);
+  return { ...summary, volumes, warnings: sourceWarnings(summary) };
 }
 
 /** Returns the volume that a promotion has created from a replica, unless it was removed. */

@@ -55,8 +55,8 @@ function checkPromotion({ promotion, problem }: StandbySummary): RuleResults[num
     ],
     !recorded && [
       'record',
-      'The target has no record of it, so a returning primary would continue.',
-      'Make the target reachable.',
+      `The target has no record of it${problem ? '' : ' yet'}, so a returning primary would continue.`,
+      problem ? 'Make the target reachable.' : 'The leader is writing that record.',
     ],
   ].filter((lack) => lack !== false);
   const cause = problem && !recorded ? ` Cause: ${problem.message}.` : '';

@@ -53,6 +53,7 @@ export function scheduleSheet(view: ScheduleDetails, volumes: readonly string[])
     ...backupRows(view),
     created: formatTime(view.createdAt),
     'last run': lastRun === null ? 'never' : `${formatTime(lastRun.finishedAt)}: ${outcome}`,
+    'its id': lastRun?.id,
     'last success': formatTime(view.lastSuccessAt ?? 'never'),
     'next run': view.paused ? 'none until `schedule resume`' : zonedTime(view.nextRunAt, view),
     'later runs': nextRunsOf(view).slice(1).join(', '),

@@ -72,8 +72,9 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       if (!call.options.wait) return { json: started, text: `Started a run of schedule '${started.name}'.` };
       const view = await waitForRun(call, started);
       warn(view.warnings);
-      const { ok, succeeded, pruned } = view.lastRun!;
-      const summary = `Created ${plural(succeeded, nounOf(view))} and pruned ${pruned}.`;
+      const { id, ok, succeeded, pruned } = view.lastRun!;
+      const identity = id && ok ? `\nThe id of the run is ${id}.` : '';
+      const summary = `Created ${plural(succeeded, nounOf(view))} and pruned ${pruned}.${identity}`;
       return { json: view, text: [summary, ...failureReport(view)].join('\n\n'), exitStatus: ok ? 0 : 1 };
     },
   });

@@ -29,6 +29,7 @@ export function addStandbyCommands(program: Command, session: CliSession): void 
     examples: ['standby drill', 'standby drill --label vm=db --suffix .monday'],
     async run({ api, options: { suffix, label } }) {
       const drill = await api('drillStandby', { body: { suffix, labels: parseLabels({ ...(label && { label }) }) } });
+      warn(drill.warnings);
       const rows = drill.volumes.map(({ name, snapshotAt }) => [name, formatTime(snapshotAt)]);
       return { json: drill, text: table(['VOLUME', 'DATA AS OF'], rows) };
     },

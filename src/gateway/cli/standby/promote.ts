@@ -34,7 +34,7 @@ export function promoteCommand(): LeafCommand<PromoteOptions> {
       new Option('--yes', 'do not ask; required without a terminal'),
       new Option('--dry-run', 'list what it would do, and change nothing'),
       new Option('--no-sync', 'promote what the standby has now, without reading the target'),
-      new Option('--run <id>', 'refuse unless this is the applied run, as in a planned switch'),
+      new Option('--run <id>', 'refuse unless the standby has the data of this run, which `schedule run` has printed'),
       new Option('--i-accept-loss', 'promote although the standby has not applied a whole run'),
       new Option('--force', 'take names that are reserved for the former clients of replaced volumes'),
       repeatable('--reuse <account>', 'the account with this name has the same tenant here'),
@@ -66,6 +66,7 @@ function catchUp({ api, asJson }: CommandContext<PromoteOptions>): Promise<Stand
 
 async function askToPromote(view: StandbyView): Promise<void> {
   process.stderr.write(`${sheet(summaryOf(view))}\n\n`);
+  warn(view.warnings);
   const question = `The guests at the primary must have stopped. Promote ${plural(view.volumes.length, 'volume')}?`;
   if (!(await interruptible('the promotion', (signal) => confirm(question, signal))))
     throw new ArchipelagoError('cancelled', 'the standby was not promoted');

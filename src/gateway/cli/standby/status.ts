@@ -1,7 +1,7 @@
 /** `archipelago standby status`, and the text that shows a standby. */
 import type { StandbyView } from '../../../api/standby.ts';
 import { plural } from '../../../base/index.ts';
-import { sheet, table } from '../../../terminal/output.ts';
+import { sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import type { LeafCommand } from '../leaf.ts';
@@ -14,6 +14,7 @@ export function statusCommand(): LeafCommand<object> {
     examples: ['standby status', 'standby status --json'],
     async run({ api }) {
       const view = await api('standbyStatus');
+      warn(view.warnings);
       return { json: view, text: statusText(view) };
     },
   };

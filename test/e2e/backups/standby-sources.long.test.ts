@@ -1,0 +1,72 @@
+/** A standby whose source has no run, has moved or has changed, and a primary whose schedule was replaced. */
+import { expect } from 'vitest';
+import type { ScheduleView } from '../../../src/api/schedules.ts';
+import { daemonTest } from '../support/daemon-test.ts';
+import { newTarget, startSite } from '../support/site.ts';
+import { createMirroredVolume, follow, MIRROR, mirror, runMirror } from '../support/standby.ts';
+
+const SOON = { timeout: 60_000, interval: 250 };
+type Site = Awaited<ReturnType<typeof startSite>>;
+
+async function startPair() {
+  const { target } = newTarget('plain');
+  const [primary, standby] = await Promise.all([startSite({ target }), startSite({ target })]);
+  await createMirroredVolume(primary.cluster);
+  await primary.write('db', 0, 4096);
+  await mirror(primary.cluster, target);
+  return { target, primary, standby };
+}
+
+async function promote({ api }: Site): Promise<void> {
+  await api('syncStandby');
+  expect(await api('promoteStandby', { body: {} })).toMatchObject({ ok: true });
+  await expect.poll(() => api('standbyStatus'), SOON).toMatchObject({ promotion: { recorded: true } });
+}
+
+daemonTest('promotes only the data of the run that the primary has printed', async () => {
+  const { target, primary, standby } = await startPair();
+  const run = async () => (await primary.cluster.json<ScheduleView>('schedule', 'run', MIRROR)).lastRun!.id!;
+  const preview = (run: string) => standby.api('promoteStandby', { body: { run, dryRun: true } });
+
+  await standby.api('followStandby', { body: { target, schedule: 'miror' } });
+  expect(await standby.cluster.cli(['standby', 'sync'])).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining("no run of the schedule 'miror'"),
+  });
+  await follow(standby.cluster, target);
+  await standby.cluster.json('standby', 'drill');
+  expect((await standby.cluster.cli(['standby', 'drill'])).error?.hint).toContain('--suffix');
+
+  await primary.api('updateSchedule', { name: MIRROR, body: { keep: 10 } });
+  const early = await run();
+  await primary.write('db', 0, 4096);
+  const last = await run();
+  const idle = await run();
+  expect(await standby.api('syncStandby')).toMatchObject({ appliedRun: idle, warnings: [] });
+  await expect(preview(early)).rejects.toThrow("'db' changed after it");
+  expect(await preview(last)).toMatchObject({ ok: true, warnings: [] });
+
+  await primary.api('updateSchedule', { name: MIRROR, body: { target: newTarget('plain').target } });
+  await primary.write('db', 0, 4096);
+  const moved = await standby.cluster.cli(['standby', 'promote', '--yes', '--run', await run()]);
+  expect(moved.error?.message).toContain('has no such run');
+  expect(await standby.api('standbyStatus')).toMatchObject({ state: 'following' });
+});
+
+for (const change of ['is removed before the failback', 'is removed after it', 'has another target than its successor'])
+  daemonTest(`a promotion that was taken back does not supersede a schedule that ${change}`, async () => {
+    const { target, primary, standby } = await startPair();
+    const returnTarget = change.includes('target') ? newTarget('plain').target : target;
+    await primary.api('pauseSchedule', { name: MIRROR });
+    await follow(standby.cluster, target);
+    await promote(standby);
+    await mirror(standby.cluster, returnTarget);
+    await standby.api('pauseSchedule', { name: MIRROR });
+
+    if (change.includes('before')) await primary.api('removeSchedule', { name: MIRROR });
+    await follow(primary.cluster, returnTarget);
+    await promote(primary);
+    if (change.includes('after')) await primary.api('removeSchedule', { name: MIRROR });
+    await (change.includes('removed') ? mirror(primary.cluster, target) : runMirror(primary.cluster));
+    expect(await primary.findings()).not.toContain('schedule-superseded');
+  });
