@@ -73,11 +73,15 @@ export class HiddenVolume {
     this.context = context;
   }
 
-  /** Makes the volume equal to a backup. With `toleratesLoss`, lost data becomes zeros. */
-  async fill(stored: StoredDisk, toleratesLoss: boolean): Promise<Loss> {
+  /**
+   * Makes the volume equal to a backup. With `toleratesLoss`, lost data becomes zeros. If `stored` is only the start of
+   * a backup, the progress refers to the `wholeBytes` of that.
+   */
+  async fill(stored: StoredDisk, toleratesLoss: boolean, wholeBytes?: number): Promise<Loss> {
     const { header, table, layers, salvaged } = stored;
     const { disk, present } = await this.prepare(header);
-    this.totalBytes += totalLength(header, table.keys());
+    if (wholeBytes === undefined) this.totalBytes += totalLength(header, table.keys());
+    else [this.doneBytes, this.totalBytes] = [0, wholeBytes];
     let unflushedBytes = 0;
     const write = async (offset: number, data: Uint8Array) => {
       const hasData = present.table.has(Math.floor(offset / header.chunkSize));
