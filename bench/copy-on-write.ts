@@ -2,15 +2,13 @@
  * A model of copy-on-write designs on an aged volume: space, map size and read operations.
  *
  * It applies random 4 KiB writes to real map entries of a full 128 MiB volume. It has no store and no background
- * merges, and its results do not depend on the machine. A standby never merges, so the model also gives the space of
- * a replica while its volume is overwritten eight times.
+ * merges, and its results do not depend on the machine.
  */
 import { type Generation, Prng } from '../src/base/index.ts';
 import { BITMAP_FORM_BYTES, extentFormBytes } from '../src/mapper/core/entry-codec.ts';
 import { type BlockEntry, extentsOf, hasBitmapForm, plainEntry, UNITS, withUnits } from '../src/mapper/index.ts';
 import { DESIGNS, type Design } from './copy-on-write/designs.ts';
 import type { BenchResult } from './main.ts';
-import { figure } from './support/figures.ts';
 
 const BLOCKS = 32;
 const UNITS_PER_MIB = 256;
@@ -21,10 +19,6 @@ const LOADS = [
   { name: '30 snapshots, a tenth of the writes', snapshots: 30, kept: 30, writes: 6 },
   { name: '300 snapshots, 24 kept', snapshots: 300, kept: 24, writes: 64 },
 ];
-
-/** The shares of the pages that change between two runs of a standby. */
-const CHANGED_SHARES = [0.01, 0.1, 0.4, 0.65];
-const OVERWRITES = 8;
 
 type ModelMap = readonly BlockEntry[];
 
@@ -75,24 +69,6 @@ function countReadsPerMib(entry: BlockEntry): number {
   return reads / (UNITS / UNITS_PER_MIB);
 }
 
-/** Returns the space of a replica over its data: the peak, and the mean in the second half of the runs. */
-function measureReplica(changedShare: number): BenchResult[] {
-  // Random writes hit some pages twice.
-  const writesPerUnit = -Math.log(1 - changedShare);
-  const load = { snapshots: OVERWRITES / writesPerUnit, writes: writesPerUnit * BLOCKS * UNITS };
-  const maps = age(DESIGNS.at(-1)!, load);
-  const ratios = maps.map(
-    (_, run) => 1 + (countAddedMib(maps.slice(0, run + 1), 0) * UNITS_PER_MIB) / (BLOCKS * UNITS),
-  );
-  const late = ratios.slice(ratios.length / 2);
-  const name = `a replica, ${Math.round(100 * changedShare)}% changed per run`;
-  const mean = late.reduce((sum, ratio) => sum + ratio, 0) / late.length;
-  return [
-    figure(`${name}: peak`, Math.max(...ratios), null, 'times its data', null),
-    figure(`${name}: later mean`, mean, null, 'times its data', null),
-  ];
-}
-
 export async function run(): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   for (const load of LOADS) {
@@ -112,5 +88,5 @@ export async function run(): Promise<BenchResult[]> {
         results.push({ case: `${load.name}: ${design.name}`, ours, peer: null, ratio: null, unit });
     }
   }
-  return [...results, ...CHANGED_SHARES.flatMap(measureReplica)];
+  return results;
 }

@@ -185,6 +185,8 @@ export const FEATURES = {
   replacedVolumes: 7,
   /** A promotion that was accepted or taken back stays so when its schedule is removed. */
   knownPromotions: 7,
+  /** A standby merges the mostly overwritten block objects of its replicas. */
+  replicaMerges: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

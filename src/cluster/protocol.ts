@@ -233,6 +233,12 @@ const VOLUME_METHODS = {
     Bound & { name: string; volumeName: string; run?: ScheduleRun; exporter?: string | undefined },
     VolumeRecord
   >(OPERATION),
+  /** Merges the mostly overwritten sources of these blocks, whichever other maps use them. */
+  mergeBlocks: method<ById & { blocks: readonly number[] }, number>({
+    ...OPERATION,
+    idempotent: true,
+    level: FEATURES.replicaMerges,
+  }),
   handOver: method<Bound & { to: string }, HandOverResult>(OPERATION),
   /** The credit is small, because all volumes of a group may have one owner. */
   groupStep: method<GroupRequest, GroupPoint | null>({

@@ -36,6 +36,7 @@ import { type DiffPage, type DiffRequest, diffPage } from './inspection/diff.ts'
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
 import { attachRefusal, isOpenSince, refusesHostDevices } from './locks.ts';
+import { createSuccessorPolicy } from './merge/policy.ts';
 import type { IoMeter } from './meter.ts';
 import { releaseVolume } from './operations.ts';
 import { type HandOverResult, handOverVolume } from './ownership/handover.ts';
@@ -345,6 +346,14 @@ export class Volumes implements DeviceDirectory {
     const context = this.contextFor(id, request);
     const exporter = request?.exporter;
     return this.withOpenVolume(id, (volume) => snapshotVolume(context, volume, name, volumeName, run, exporter));
+  }
+
+  /** Returns the number of merged blocks, which is 0 if this process does not serve the volume. */
+  async mergeBlocks(id: VolumeId, blocks: readonly number[]): Promise<number> {
+    const served = this.open.get(id)?.served;
+    if (!served?.merger || !served.admits) return 0;
+    const indexes = blocks.filter((index) => index * served.blockSizeBytes < served.sizeBytes);
+    return served.merger.mergeNow(indexes, createSuccessorPolicy(this.context));
   }
 
   handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>, binding?: Binding): Promise<HandOverResult> {

@@ -51,6 +51,7 @@ const RUNS = [
   'site --records 1000',
   'snapshots --snapshots 500',
   'standby --volumes 2 --minutes 0 --seconds 10',
+  'standby-space --data 8 --runs 2',
   'sync --files 20 --turns 1',
   'versions --only file/flush --turns 1 --seconds 0.2',
 ];

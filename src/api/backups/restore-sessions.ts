@@ -4,6 +4,8 @@ import type { Infer, Operations, Zod } from '../operation.ts';
 import { recordId, volumeDescription } from '../volumes/descriptions.ts';
 import { volumeView } from '../volumes/volumes.ts';
 
+export const MAX_MERGED_BLOCKS = 1024;
+
 export type Staging = Infer<typeof staging>;
 const staging = (z: Zod) =>
   z.strictObject({
@@ -58,6 +60,13 @@ export const restoreSessionOperations = {
     summary: 'Make hidden volumes and snapshots of restores visible, with their names and settings',
     body: (z) => z.strictObject({ members: z.array(publication(z)).min(1) }),
     response: (z) => z.array(volumeView(z)),
+  },
+  mergeRestore: {
+    route: 'POST /v1/restore-sessions/:id/merge',
+    summary: 'Make blocks of a hidden volume independent of the parts of its source that it has mostly overwritten',
+    params: (z) => z.strictObject({ id: recordId(z) }),
+    body: (z) => z.strictObject({ blocks: z.array(z.int().min(0)).max(MAX_MERGED_BLOCKS).describe('block indexes') }),
+    response: (z) => z.object({ mergedBlocks: z.int() }),
   },
   endRestore: {
     route: 'POST /v1/restore-sessions/:id/end',

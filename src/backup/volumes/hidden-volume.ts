@@ -4,15 +4,17 @@
  */
 
 import type { Output } from '../../api/admin.ts';
+import { MAX_MERGED_BLOCKS } from '../../api/backups/restore-sessions.ts';
 import type { LostRange } from '../../api/backups/restore-views.ts';
 import type { Input } from '../../api/handlers.ts';
-import { forEachBounded, isZero } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, forEachBounded, isZero } from '../../base/index.ts';
 import { NbdClient } from '../../nbd/client.ts';
 import { ChunkCache } from '../chunks/cache.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import { type ClusterContext, parallelChunks } from '../context.ts';
 import { wholeChunk } from '../layers/overlay.ts';
 import { commonPages, differingRuns } from '../layers/pages.ts';
+import type { Header } from '../manifest.ts';
 import { awaitCleanup, inJob, type JobContext } from '../session.ts';
 import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../table.ts';
 import { randomId } from '../target/format.ts';
@@ -21,6 +23,8 @@ import { chunkKeyOf, countWindows, readWindow, type StoredDisk, type Window, win
 
 /** Early flushes let the store write back while later chunks are fetched. */
 const FLUSH_BYTES = 64 * 1024 ** 2;
+/** The blocks of one merge request have this size together, so that it ends within seconds. */
+const MERGE_BYTES = 128 * 1024 ** 2;
 
 /** One content as a disk, by chunk size. The clones of a snapshot share them, so only one reads it. */
 export type KnownContent = Map<number, Promise<StoredDisk>>;
@@ -63,6 +67,8 @@ export class HiddenVolume {
   private disk: NbdClient | null = null;
   /** Null while the volume is empty. */
   private known: KnownContent | null;
+  /** The indexes of the chunks that `fill` has changed. */
+  private readonly changedChunks = new Set<number>();
   private doneBytes = 0;
   private totalBytes = 0;
 
@@ -84,7 +90,9 @@ export class HiddenVolume {
     else [this.doneBytes, this.totalBytes] = [0, wholeBytes];
     let unflushedBytes = 0;
     const write = async (offset: number, data: Uint8Array) => {
-      const hasData = present.table.has(Math.floor(offset / header.chunkSize));
+      const index = Math.floor(offset / header.chunkSize);
+      this.changedChunks.add(index);
+      const hasData = present.table.has(index);
       await patch(disk, offset, hasData ? await disk.read(offset, data.length) : null, data);
       unflushedBytes += data.length;
       if (unflushedBytes < FLUSH_BYTES) return;
@@ -102,6 +110,7 @@ export class HiddenVolume {
     const onDone = (bytes: number) => this.advance(bytes);
     await readBackup(stored, this.context, write, { present, onLoss: toleratesLoss ? onLoss : undefined, onDone });
     const holes = [...present.table.keys()].filter((index) => !table.has(index));
+    for (const index of holes) this.changedChunks.add(index);
     for (const { offset, length } of joinRanges(holes.map((index) => wholeChunk(header, index, null))))
       await disk.zero(offset, length);
     await disk.flush();
@@ -144,6 +153,31 @@ export class HiddenVolume {
     const data = Buffer.alloc(length);
     if (offset < disk.sizeBytes) await disk.read(offset, Math.min(length, disk.sizeBytes - offset), data);
     return data;
+  }
+
+  /**
+   * Lets the removal of the source free what `fill` has mostly overwritten. A block that the time limit or a failure
+   * leaves out only costs space, until its next change.
+   */
+  async merge({ chunkSize, blockSize }: Pick<Header, 'chunkSize' | 'blockSize'>, limitMs: number): Promise<void> {
+    const { client, clock, signal } = this.context;
+    const untilMs = clock.nowMs() + limitMs;
+    const changed = new Set<number>();
+    for (const chunk of this.changedChunks)
+      for (let offset = chunk * chunkSize; offset < (chunk + 1) * chunkSize; offset += blockSize)
+        changed.add(Math.floor(offset / blockSize));
+    const indexes = [...changed].sort((a, b) => a - b);
+    try {
+      for (const blocks of batchesOf(indexes, Math.min(MAX_MERGED_BLOCKS, Math.ceil(MERGE_BYTES / blockSize)))) {
+        if (clock.nowMs() >= untilMs) return;
+        await client.request('mergeRestore', { id: this.id!, body: { blocks } }, { signal });
+        this.advance(0);
+      }
+    } catch (error) {
+      signal.throwIfAborted();
+      // That includes the refusal below feature level 7.
+      if (!(error instanceof ArchipelagoError)) throw error;
+    }
   }
 
   /** Takes a hidden snapshot. */

@@ -226,6 +226,7 @@ export function serviceMethods(
     indexProgress: () => data().index.progress('indexProgress'),
     checkpointForGc: (request) => checkpointForGc(data(), request),
     groupStep: (request) => data().volumes.groups.serve(request),
+    mergeBlocks: ({ id, blocks }) => data().volumes.mergeBlocks(id, blocks),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),

@@ -60,6 +60,14 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
       return { value: { uri, ...(supports(registry.level, 'siteBackups') && { id }) }, job };
     },
     publishRestore: ({ body }) => publish(cluster, imports, body),
+    async mergeRestore({ id, body: { blocks } }, { signal }) {
+      const record = await cluster.find(`id:${id}`);
+      requireFeature(registry.level, 'replicaMerges', 'merging a hidden volume');
+      if (!record.staged)
+        throw new ArchipelagoError('conflict', `${record.kind} '${record.name}' is not being restored`);
+      const request = { id: record.id, blocks };
+      return { mergedBlocks: await cluster.atNode(cluster.ownerOf(record), 'mergeBlocks', request, undefined, signal) };
+    },
     async endRestore({ id }) {
       await imports.end(Number(id) as VolumeId);
       return { id };

@@ -20,17 +20,11 @@ export function createMergePolicy(
   const { mergeRateLimiter: rateLimiter, blockStore, registry } = context;
   if (rateLimiter === null) return null;
   const users = new BaseUsers(context, rateLimiter, records, id);
-  // A merge would copy the damage, and drop the reference through which the scrub finds the volume.
-  const isDamaged = (source: MergeSource) => context.isOnDamageRecord?.(source) === true;
   return {
     rateLimiter,
-    select: (candidates) => users.findUnshared(withoutSources(candidates, isDamaged)),
+    select: (candidates) => users.findUnshared(withoutSources(candidates, (source) => isDamaged(context, source))),
     forgetUser: (log) => users.forget(log),
-    async hasSpaceFor(bytes) {
-      const { usedBytes, availableBytes } = await blockStore.status();
-      if (availableBytes === null) return true;
-      return availableBytes - bytes >= headroomOf(usedBytes + availableBytes);
-    },
+    hasSpaceFor: (bytes) => hasSpaceFor(context, bytes),
     async scarceSpace() {
       const { kind, usedBytes, availableBytes } = await blockStore.status();
       const freeBytes = availableBytes ?? 0;
@@ -43,6 +37,34 @@ export function createMergePolicy(
       if (isUrgent) await registry.propose<'requestCollection'>({ type: 'requestCollection' });
     },
   };
+}
+
+/**
+ * The policy for a clone whose origin is about to be removed. It reads no other map: where one keeps a source, the
+ * merge costs at most as much space as the clone has overwritten. The caller limits the time, instead of a rate.
+ */
+export function createSuccessorPolicy(context: Pick<VolumeContext, 'blockStore' | 'isOnDamageRecord'>): MergePolicy {
+  const proceed = () => Promise.resolve();
+  return {
+    rateLimiter: { take: proceed, pause: proceed },
+    select: async (candidates) =>
+      withoutSources(candidates, (source) => !source.isMostlyDead || isDamaged(context, source)),
+    forgetUser: () => false,
+    hasSpaceFor: (bytes) => hasSpaceFor(context, bytes),
+    // The removal of the origin releases them.
+    releaseBases: proceed,
+  };
+}
+
+/** A merge would copy the damage, and drop the reference through which the scrub finds the volume. */
+function isDamaged({ isOnDamageRecord }: Pick<VolumeContext, 'isOnDamageRecord'>, source: MergeSource): boolean {
+  return isOnDamageRecord?.(source) === true;
+}
+
+async function hasSpaceFor({ blockStore }: Pick<VolumeContext, 'blockStore'>, bytes: number): Promise<boolean> {
+  const { usedBytes, availableBytes } = await blockStore.status();
+  if (availableBytes === null) return true;
+  return availableBytes - bytes >= headroomOf(usedBytes + availableBytes);
 }
 
 function headroomOf(totalBytes: number): number {

@@ -117,10 +117,20 @@ export class Merger {
   /** The pauses before the next scan. */
   private pauses = 1;
   private running = false;
+  /** The blocks between their copy and their record. All mergers of a volume share the set. */
+  private readonly merging: Set<number>;
 
-  constructor(volume: MergedVolume, policy: MergePolicy) {
+  constructor(volume: MergedVolume, policy: MergePolicy, merging = new Set<number>()) {
     this.volume = volume;
     this.policy = policy;
+    this.merging = merging;
+  }
+
+  /** Makes one attempt at these blocks under another policy, beside the scans. Returns the number of merged blocks. */
+  async mergeNow(indexes: readonly number[], policy: MergePolicy): Promise<number> {
+    const merger = new Merger(this.volume, policy, this.merging);
+    await merger.mergeAll(new Set(indexes), new Set());
+    return merger.mergedBlocks;
   }
 
   /** Called after each change that leaves a block partial. */
@@ -269,7 +279,23 @@ export class Merger {
     return true;
   }
 
+  /** Skips the blocks that another merger has begun. */
   private async mergeBatch(batch: readonly MergeCandidate[], mayContinue: () => boolean): Promise<boolean> {
+    const { merging } = this;
+    const { own = [], taken = [] } = Object.groupBy(batch, ({ index }) => (merging.has(index) ? 'taken' : 'own'));
+    for (const { index } of taken) this.retry(index);
+    for (const { index } of own) merging.add(index);
+    try {
+      if (!(await this.copyAndRecord(own, mayContinue))) return false;
+    } finally {
+      for (const { index } of own) merging.delete(index);
+    }
+    // A large volume takes hours, and must not occupy twice its space meanwhile.
+    if (batch.length === BATCH && this.volume.admits) await this.policy.releaseBases(false);
+    return true;
+  }
+
+  private async copyAndRecord(batch: readonly MergeCandidate[], mayContinue: () => boolean): Promise<boolean> {
     const copies: Copy[] = [];
     for (const candidate of batch) {
       if (!mayContinue()) return false;
@@ -279,8 +305,6 @@ export class Merger {
       else copies.push(copy);
     }
     await this.record(copies);
-    // A large volume takes hours, and must not occupy twice its space meanwhile.
-    if (batch.length === BATCH && this.volume.admits) await this.policy.releaseBases(false);
     return true;
   }
 

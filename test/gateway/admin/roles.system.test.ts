@@ -151,6 +151,7 @@ const EXPECTED = {
     'POST /v1/object-transfers',
     'POST /v1/restore-sessions',
     'POST /v1/restore-sessions/:id/end',
+    'POST /v1/restore-sessions/:id/merge',
     'POST /v1/restore-sessions/publish',
     'POST /v1/scrub/accepted-blocks',
     'POST /v1/site-sessions',

@@ -17,6 +17,7 @@ import { toBitmapForm } from '../../../src/mapper/core/entry-codec.ts';
 import { OpenMap, PARTIAL, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
+import { createSuccessorPolicy } from '../../../src/volume/merge/policy.ts';
 import { ClockedMergeRateLimiter } from '../../../src/volume/serving/merge-rate-limiter.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 
@@ -43,6 +44,7 @@ class Clone {
   readonly store = openMemoryStore();
   readonly log: string[] = [];
   private waits: (() => void)[] = [];
+  allowsExtents = false;
   map!: OpenMap;
   served!: ServedVolume;
 
@@ -79,6 +81,7 @@ class Clone {
       owned: { map: this.map, epoch, lease },
       sizeBytes: BLOCKS * BLOCK,
       blockSizeBytes: BLOCK,
+      allowsExtents: () => this.allowsExtents,
       mergePolicy: {
         rateLimiter: { take: turn, pause: turn },
         select: async (candidates) => candidates,
@@ -189,6 +192,47 @@ test('guest writes during a merge are kept, before and after their sub-block is 
   expect(clone.partial).toEqual([]);
   expect(await clone.differs(0)).toEqual([0, 3, 4, 5, 6, 10, 30, 63]);
   expect((await clone.read(63 * SUB + 99, 2)).join()).toBe('1,3');
+});
+
+/** Merges as a standby does before the snapshot of a replica. */
+const mergeNow = (clone: Clone, blocks: number[], context: Partial<Parameters<typeof createSuccessorPolicy>[0]> = {}) =>
+  clone.served.merger!.mergeNow(blocks, createSuccessorPolicy({ blockStore: clone.store, ...context }));
+
+test('a replica merges only the named blocks, and only their mostly dead sources', async () => {
+  const clone = await Clone.make();
+  for (const [index, subs] of [40, 20, 40].entries()) await clone.write(index * BLOCK, subs * SUB, 2);
+  expect(await mergeNow(clone, [0, 0, 1, 3])).toBe(1);
+  expect(clone.partial).toEqual([1, 2]);
+  expect(await clone.differs(0)).toEqual([...Array(40).keys()]);
+});
+
+test('a replica keeps a damaged source, and merges nothing in a full store', async () => {
+  const clone = await Clone.make();
+  await clone.write(0, 40 * SUB, 2);
+  const status = async () => ({ ...(await clone.store.status()), availableBytes: BLOCK });
+  expect(await mergeNow(clone, [0], { isOnDamageRecord: () => true })).toBe(0);
+  expect(await mergeNow(clone, [0], { blockStore: Object.create(clone.store, { status: { value: status } }) })).toBe(0);
+  expect(await mergeNow(clone, [0])).toBe(1);
+});
+
+test('a replica keeps a source that has lost only holes', async () => {
+  const clone = await Clone.make();
+  clone.allowsExtents = true;
+  await clone.zero(0, BLOCK);
+  await clone.write(40 * SUB, 24 * SUB, 1);
+  await clone.cut(4);
+  await clone.write(0, 40 * SUB, 2);
+  expect([clone.partial, await mergeNow(clone, [0])]).toEqual([[0], 0]);
+});
+
+test('a replica leaves a block to the scan that is merging it', async () => {
+  const clone = await Clone.make();
+  await clone.write(0, 40 * SUB, 2);
+  await clone.turns(4);
+  expect([await mergeNow(clone, [0]), clone.partial]).toEqual([0, [0]]);
+  while (await clone.turns(1));
+  expect(clone.partial).toEqual([]);
+  expect(await clone.differs(0)).toEqual([...Array(40).keys()]);
 });
 
 /** Returns the prototype of all block objects. Other files share it, so `write` is restored after the test. */

@@ -10,6 +10,9 @@ import type { FollowerContext, ReplicaState } from '../methods.ts';
 import type { Member } from './plan.ts';
 import { familyOf, isIntact, withSeed } from './seeds.ts';
 
+/** A merge may take as long as the transfer before it, and at least this long. */
+const MIN_MERGE_MS = 10_000;
+
 interface Update extends Member {
   readonly manifest: StoredManifest;
   readonly replica: Omit<Replica, 'state'>;
@@ -93,7 +96,10 @@ function withSnapshot(
       body,
       context,
       async (hidden) => {
+        const startedMs = context.clock.nowMs();
         await hidden.fill(wanted, false);
+        // Any other seed stays, so a merge would free nothing.
+        if (seed?.isSuperseded) await hidden.merge(header, Math.max(MIN_MERGE_MS, context.clock.nowMs() - startedMs));
         const { snapshotId } = await hidden.snapshot();
         await hidden.complete();
         await work(Number(snapshotId) as VolumeId);

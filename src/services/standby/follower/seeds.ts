@@ -13,6 +13,8 @@ export interface Seed {
   readonly snapshotId: string;
   /** The backup that equals the snapshot. Without one, the snapshot is read and compared. */
   readonly manifest: StoredManifest | null;
+  /** The snapshot is removed once the new replica is published. */
+  readonly isSuperseded?: boolean;
 }
 
 export const familyOf = ({ id, image, ancestorIds }: Member['description']) => image ?? ancestorIds.at(-1) ?? id;
@@ -35,6 +37,7 @@ export async function withSeed<Result>(
     return {
       snapshotId: String(replica.id),
       manifest: manifest && contentDigestOf(manifest) === replica.content ? manifest : null,
+      isSuperseded: replica.volumeId === description.id,
     };
   };
   const own = replicas.get(description.id);
