@@ -1,6 +1,7 @@
 /** Two sites with the commands of the guide: following, a drill, a disaster, the site restore and the failback. */
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
+import type { ScheduleView } from '../../../src/api/schedules.ts';
 import type { Promotion, StandbyView } from '../../../src/api/standby.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { MIB } from '../support/backups.ts';
@@ -16,17 +17,20 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   const target = newTarget('encrypted');
   const [primary, standby] = await Promise.all([startSite(target), startSite(target)]);
   type Site = typeof primary;
+  let printedRun = '';
   /** Calls `after` with each command and its result. The cron expression never matches, so only the test starts runs. */
   async function type(section: string, after?: (command: string, result: never) => unknown) {
     for (const { host, command } of stepsOf(section, GUIDE)) {
       const line = command.replace('/mnt/backup/site', target.target).replace('/etc/backup.key', target.keyFile!);
       const words = line
         .replace('*/5 * * * *', '0 0 1 1 *')
+        .replace(/(?<=--run )\w+/, printedRun)
         .match(/'[^']*'|[^\s\\]+/g)!
         .slice(1);
       const result = await (host === 1 ? primary : standby).cluster.json(
         ...words.map((word) => word.replaceAll("'", '')),
       );
+      if (command.includes('schedule run')) printedRun = (result as ScheduleView).lastRun!.id!;
       await after?.(command, result as never);
     }
   }
