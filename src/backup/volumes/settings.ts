@@ -56,6 +56,7 @@ export async function chooseSettings(
   const warnings: string[] = [];
   if (omissions.length > 0)
     warnings.push(`'${name}' was restored without ${omissions.map(([, text]) => text).join(', ')}`);
+  if (isReplacement) warnings.push(...(await checkOriginal(header.clusterId, old.id, name, context)));
   if (header.settings === undefined)
     warnings.push(`backup ${header.id} is from version 0.4.0, which recorded no I/O limits, protection or grants`);
   const access = withAccess && hasGrants(old) ? await remainingGrants(header, acceptLoss, context) : [];
@@ -71,6 +72,17 @@ export async function chooseSettings(
     restoredFrom: isReplacement ? { clusterId: header.clusterId, id: old.id, backup: header.id } : null,
   };
   return { settings, omitted: omissions.map(([key]) => key) as RestoredVolume['omitted'], warnings };
+}
+
+/** Returns a warning if the original was only renamed. It stays writable, because it may be in use on purpose. */
+async function checkOriginal(clusterId: string, id: string, name: string, { client }: ClusterContext) {
+  if ((await client.request('identity')).clusterId !== clusterId) return [];
+  const [original] = await client.request('listVolumes', { query: { ids: id, fields: 'name,kind' } });
+  if (original?.kind !== 'volume') return [];
+  return [
+    `definitions, devices and claims with id:${id} still lead to the original of '${name}', ` +
+      `which is now '${original.name}'; update them`,
+  ];
 }
 
 /** Returns a warning unless a schedule backs up the volume. */
