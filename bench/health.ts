@@ -37,7 +37,7 @@ export async function run(): Promise<BenchResult[]> {
 const factsOf = (registry: Registry) => ({
   cluster,
   leader: HEALTHY.leader,
-  ...registryFacts(registry, HEALTHY.nowMs),
+  ...registryFacts(registry, 'own', HEALTHY.nowMs),
 });
 
 function measure(name: string, registry: Registry): BenchResult {

@@ -5,6 +5,7 @@ import { backupId } from './backups/views.ts';
 import { errorBody, queryFlag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { targetKey } from './schedules.ts';
+import { replacementFields } from './volumes/replacements.ts';
 
 const olderNodeHint = 'upgrade it, or select another node with --node NAME';
 
@@ -60,6 +61,7 @@ const promotion = (z: Zod) =>
     volumes: z.array(restoredItem(z).extend({ snapshotAt: timestamp(z) })),
     resumedSchedules: z.array(z.string()).describe('in a failback: those that the earlier promotion had paused'),
     warnings: z.array(z.string()),
+    ...replacementFields(z),
   });
 
 export const standbyOperations = {

@@ -116,6 +116,7 @@ export { type Pin, pinnedPath, pinOf, withUnpinnedPaths } from './pinned-path.ts
 export { Prng } from './prng.ts';
 export { processExists } from './process-exists.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
+export { refuseReplaced, replacedError } from './replaced.ts';
 export { Semaphore } from './semaphore.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';

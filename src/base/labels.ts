@@ -30,7 +30,7 @@ export const INDEX_DAMAGE_LABEL = 'archipelago/damaged';
 /** On the object index: the time of a restored state, in ISO 8601. The users that were added later are lost. */
 export const USERS_LOST_LABEL = 'archipelago/users-lost-since';
 
-/** Marks the old volume after a failback. The value is the handle of the volume that had taken over from it. */
+/** Marks a replaced volume until it is accepted. The value is the handle of the source of its successor. */
 export const REPLACED_LABEL = 'archipelago/replaced-by';
 /** CreateVolume has created the volume with this id, and has not returned it yet. */
 export const UNFINISHED_LABEL = 'kubernetes/unfinished';

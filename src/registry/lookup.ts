@@ -1,5 +1,12 @@
 /** Lookups and precondition checks shared by commands. An error that they throw becomes the command's result. */
-import { ArchipelagoError, type Epoch, type ErrorCode, type LivenessEpoch, type VolumeId } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  type Epoch,
+  type ErrorCode,
+  type LivenessEpoch,
+  refuseReplaced,
+  type VolumeId,
+} from '../base/index.ts';
 import { quote } from './names.ts';
 import type { NodeRecord, StoredVolume, VolumeRecord } from './records.ts';
 import type { State } from './state.ts';
@@ -46,23 +53,6 @@ export function refuseProtected(record: VolumeRecord, change: 'removed' | 'rever
   if (!record.protected) return;
   const message = `${record.kind} ${quote(record.name)} is protected, and cannot be ${change}`;
   throw refusal('conflict', message, 'end the protection first, with `archipelago volume unprotect`');
-}
-
-/** Returns the refusal of a replaced volume, or null. NBD clients get only the message, so it names the successor. */
-export function replacedError({ name, replaced }: VolumeRecord, code: ErrorCode = 'conflict'): ArchipelagoError | null {
-  if (replaced === undefined) return null;
-  const successor = quote(replaced.successor);
-  return refusal(
-    code,
-    `volume ${quote(name)} has outdated data: volume ${successor} replaced it at ${replaced.replacedAt}`,
-    `use ${successor}, and generate stored definitions again; to get at the old data, export or clone a snapshot ` +
-      'of it, or run `archipelago volume accept`',
-  );
-}
-
-export function refuseReplaced(record: VolumeRecord): void {
-  const error = replacedError(record);
-  if (error !== null) throw error;
 }
 
 /** For the commands that change a volume's data, or prepare for clients. */

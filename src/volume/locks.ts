@@ -1,6 +1,6 @@
 /** Decides from a volume's record which nodes' clients may change it. All attached clients may read it. */
-import { ArchipelagoError, REMOVING_LABEL } from '../base/index.ts';
-import { replacedError, type VolumeRecord } from '../registry/index.ts';
+import { ArchipelagoError, REMOVING_LABEL, replacedError } from '../base/index.ts';
+import type { VolumeRecord } from '../registry/index.ts';
 
 /**
  * Returns true if the clients of some node may not change the volume. Cheap enough for every I/O; `changeRefusal` gives
@@ -18,14 +18,6 @@ export function isOpenSince({ hold }: Pick<VolumeRecord, 'hold'>, node: string, 
 /** A host device reconnects at once, so disconnecting it does not help a removal. */
 export function refusesHostDevices({ labels, hold }: Pick<VolumeRecord, 'labels' | 'hold'>, node: string): boolean {
   return labels[REMOVING_LABEL] !== undefined && !hold?.holders.some((holder) => holder.node === node);
-}
-
-/**
- * A replaced volume serves only the readers that use its new name. Any other `address` may come from a definition of
- * before the replacement, whose guest must not read outdated data either.
- */
-export function attachRefusal(record: VolumeRecord, address: string): ArchipelagoError | null {
-  return address === record.name ? null : replacedError(record);
 }
 
 /** Returns the reason why the clients of `node` may not change the volume, or null. */

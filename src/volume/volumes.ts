@@ -35,7 +35,7 @@ import { type CheckMonitor, type CheckResult, checkMap, MAX_PROBLEMS, writtenGen
 import { type DiffPage, type DiffRequest, diffPage } from './inspection/diff.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import { VolumeLoads } from './load/volume-loads.ts';
-import { attachRefusal, isOpenSince, refusesHostDevices } from './locks.ts';
+import { isOpenSince, refusesHostDevices } from './locks.ts';
 import { createSuccessorPolicy } from './merge/policy.ts';
 import type { IoMeter } from './meter.ts';
 import { releaseVolume } from './operations.ts';
@@ -200,12 +200,6 @@ export class Volumes implements DeviceDirectory {
       this.context.meter?.refused(record.id, error);
       throw error;
     }
-    // The replacement may have reached this process only with the ownership.
-    const refusal = attachRefusal(volume.record, name);
-    if (refusal !== null) {
-      volume.clientsChanged(-1);
-      throw refusal;
-    }
     this.context.meter?.attached(record.id);
     return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
   }
@@ -251,8 +245,6 @@ export class Volumes implements DeviceDirectory {
   private usable(name: string): VolumeRecord {
     const record = this.recordOf(name);
     refuseDoubtful(record);
-    const refusal = attachRefusal(record, name);
-    if (refusal !== null) throw refusal;
     if (record.importer === null || record.importer === this.context.node) return record;
     throw new ArchipelagoError('in-use', `volume '${name}' is being imported by node ${record.importer}`, {
       hint: 'wait until the import has ended',

@@ -11,6 +11,7 @@ import { checkGateways } from './rules/gateway.ts';
 import { checkIo } from './rules/io.ts';
 import { checkMembers } from './rules/member.ts';
 import { checkProbes } from './rules/probe.ts';
+import { checkReplacements } from './rules/replacement.ts';
 import { checkStandby } from './rules/standby.ts';
 import { checkWorkers } from './rules/worker.ts';
 
@@ -23,6 +24,7 @@ const RULES = [
   checkData,
   checkWorkers,
   checkStandby,
+  checkReplacements,
   checkGaps,
 ];
 const CODES = Object.keys(HEALTH_CODES);

@@ -25,6 +25,10 @@ export interface HealthFacts {
   readonly standby?: StandbySummary;
   /** The superseded schedules whose successor the standby follows, and whose volumes have no clients. */
   readonly dormantScheduleIds?: readonly string[];
+  /** The followed volumes whose names other volumes have. */
+  readonly standbyConflicts?: readonly { readonly name: string }[];
+  /** The replaced volumes that have clients, and do not refuse writers. */
+  readonly replacedInUse?: readonly { readonly name: string }[];
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {

@@ -9,7 +9,16 @@ const DEFAULT_FAMILY_MEMBERS = 300;
 const MAX_FAMILY_MEMBERS = 1000;
 
 export const VOLUME_KINDS = ['volume', 'snapshot'] as const;
-export const VOLUME_STATES = ['owned', 'unowned', 'open', 'locked', 'doubtful', 'lost-writes', 'protected'] as const;
+export const VOLUME_STATES = [
+  'owned',
+  'unowned',
+  'open',
+  'locked',
+  'doubtful',
+  'lost-writes',
+  'protected',
+  'replaced',
+] as const;
 export type VolumeState = (typeof VOLUME_STATES)[number];
 export const COVERAGE_GAPS = ['schedule', 'backup-schedule', 'backup'] as const;
 export type CoverageGap = (typeof COVERAGE_GAPS)[number];

@@ -21,6 +21,12 @@ export type * from './queries.ts';
 
 const MAX_PAGE_VOLUMES = 1000;
 
+const replacement = (z: Zod) =>
+  z
+    .object({ successor: z.string().describe('its name at that time'), replacedAt: timestamp(z) })
+    .exactOptional()
+    .describe('only while the volume refuses writers, because another one has taken its place; since 0.7.0');
+
 export type VolumeView = Infer<typeof volumeView>;
 export const volumeView = (z: Zod) =>
   z.object({
@@ -48,6 +54,7 @@ export const volumeView = (z: Zod) =>
     createdAt: timestamp(z),
     labels: z.record(z.string(), z.string()),
     protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),
+    replaced: replacement(z),
     unresponsiveNodes: z
       .array(z.string())
       .exactOptional()
@@ -319,14 +326,18 @@ export const volumeOperations = {
   },
   acceptVolume: {
     route: 'POST /v1/volumes/:name/accept',
-    summary: 'Clear the mark of a doubtful volume or snapshot, and serve it in its current state',
+    summary:
+      'Clear the mark of a doubtful or replaced volume or a doubtful snapshot, and serve it in its current state',
     role: 'admin',
     params: nameOnly,
     body: (z) =>
       z
         .strictObject({ acceptLoss: flag(z, 'also serve a volume whose log is missing or truncated') })
         .default({ acceptLoss: false }),
-    response: volumeView,
+    response: (z) =>
+      volumeView(z).extend({
+        warnings: z.array(z.string()).optional().describe('only for a replaced volume; since 0.7.0'),
+      }),
   },
   diffVolume: {
     route: 'GET /v1/volumes/:name/diff',
@@ -383,7 +394,8 @@ export const volumeOperations = {
         labels: z.record(z.string(), z.string()),
         clusterId: z.string().exactOptional().describe('only from feature level 6 on; a host device is bound to it'),
         guestExport: z.string().exactOptional().describe('the name of the guest export; only from feature level 7 on'),
-        readOnly: z.boolean().exactOptional().describe('true for a snapshot; since 0.6.0'),
+        readOnly: z.boolean().exactOptional().describe('true for a snapshot or a replaced volume; since 0.6.0'),
+        replaced: replacement(z),
       }),
   },
   disconnectClients: {

@@ -11,7 +11,7 @@ import type {
   VolumeView,
 } from '../../api/admin.ts';
 import { formerNameText } from '../../api/text/former-names.ts';
-import { plural } from '../../base/index.ts';
+import { plural, REPLACED_LABEL } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -30,7 +30,7 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
   if (volumes.length === 0) return 'No volumes. Create one with `archipelago volume create NAME --size 10G`.';
   const rows = volumes.map((volume) => [
     volume.name,
-    volume.kind,
+    replacementText(volume) === null ? volume.kind : 'volume (replaced)',
     formatSize(volume.size),
     allocatedText(volume, formatSize),
     volume.owner?.node ?? NOTHING,
@@ -59,10 +59,12 @@ const OUTDATED = ' (without the last changes of the previous owner)';
 
 /** `attached` is present only in the response for a single volume, from feature level 3 on. */
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {
+  const replacement = replacementText(volume);
   return sheet([
     ['name', volume.name],
     ['id', volume.id],
     ['kind', volume.kind],
+    ...(replacement === null ? [] : [['replaced', replacement] as const]),
     ['size', exactSize(volume.size)],
     ['block size', formatSize(volume.blockSize)],
     ['allocated', allocatedText(volume, exactSize) + (volume.allocatedBytesOutdated ? OUTDATED : '')],
@@ -90,6 +92,14 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
         ]
       : []),
   ]);
+}
+
+function replacementText({ kind, replaced, labels }: VolumeView): string | null {
+  if (replaced !== undefined)
+    return `by ${replaced.successor}, ${displayTime(replaced.replacedAt)}; read-only until \`volume accept\``;
+  return kind === 'volume' && REPLACED_LABEL in labels
+    ? 'its data is outdated, but clients can still write to it'
+    : null;
 }
 
 export function disconnectLine({ name, clients, unresponsiveNodes }: Output<'disconnectClients'>): string {

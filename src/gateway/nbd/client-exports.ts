@@ -6,6 +6,7 @@ import {
   ArchipelagoError,
   FEATURES,
   type PageRef,
+  replacedError,
   requireFeature,
   supports,
   type VolumeId,
@@ -20,7 +21,7 @@ import {
   type DeviceDirectory,
   VolumeCatalog,
 } from '../../volume/index.ts';
-import { clusterIn, isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
+import { clusterIn, expectsReplaced, isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { readOnlyDevice } from './read-only-device.ts';
 
 /** How a connection has ended. A client that has not closed it may reconnect. */
@@ -100,10 +101,11 @@ export class ClientExports {
     this.checkCluster(exportName);
     const name = volumeOf(exportName);
     if (isGuestExport(exportName)) await this.checkGuestExport(name);
-    if (this.client === null) return this.directory.describe(name);
-    const entry = await this.registry.current(() => this.find(name));
-    const { sizeBytes } = await this.directory.describe(this.addressOf(entry));
-    return { sizeBytes, readOnly: this.accessTo(entry.id) !== 'write' };
+    const entry = this.client === null ? null : await this.registry.current(() => this.find(name));
+    const { sizeBytes, readOnly } = await this.directory.describe(entry === null ? name : this.addressOf(entry));
+    const refusal = this.outdatedError(this.idOf(name), exportName);
+    if (refusal) throw refusal;
+    return { sizeBytes, readOnly: readOnly || (entry !== null && this.accessTo(entry.id) !== 'write') };
   }
 
   async attach(exportName: string): Promise<Device> {
@@ -113,10 +115,11 @@ export class ClientExports {
     const errorFor = (id: VolumeId | null) => id !== null && this.registry.writers?.reconnectError(id, name, this.peer);
     // The retries of a refused guest must not move the volume's ownership.
     let refusal = errorFor(this.idOf(name));
+    if (volumeIdIn(name) !== null) refusal ||= this.outdatedError(this.idOf(name), exportName);
     if (refusal) throw refusal;
     const device = await this.open(exportName);
-    // The new name may have reached this process only with the read barrier of the open.
-    refusal = errorFor(device.volumeId);
+    // A new name or a replacement may have reached this process only during the open.
+    refusal = this.outdatedError(device.volumeId, exportName) ?? errorFor(device.volumeId);
     if (refusal) {
       await device.close();
       throw refusal;
@@ -145,6 +148,16 @@ export class ClientExports {
 
   idOf(name: string): VolumeId | null {
     return this.registry.catalog.find(name)?.id ?? volumeIdIn(name);
+  }
+
+  /**
+   * A replaced volume is served only by its new name. Any other address may come from a definition of before the
+   * replacement, whose guest must not read outdated data either. With `not-found`, a host device stops retrying.
+   */
+  private outdatedError(id: VolumeId | null, exportName: string): ArchipelagoError | null {
+    const record = this.registry.catalog.visible(id);
+    if (record === null || record.name === volumeOf(exportName) || expectsReplaced(exportName)) return null;
+    return this.accessTo(record.id) === 'none' ? null : replacedError(record, 'not-found');
   }
 
   private checkCluster(exportName: string): void {

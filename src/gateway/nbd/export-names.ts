@@ -7,7 +7,8 @@
  * - `guest/id:N/CLUSTER/OPENING` is pinned too, and is for a QEMU that reconnects. NBD announces a size only in the
  *   handshake, so the node closes the connection when the volume has grown. The last part is optional.
  * - `device/VOLUME/OPENING/CLUSTER` is for a host device (`volume map`), which reconnects whenever its connection ends.
- *   OPENING may be empty, and the last two parts are optional.
+ *   OPENING may be empty, and the last two parts are optional. A further part `replaced` is for a read-only device
+ *   that was mapped after its volume was replaced.
  *
  * An export with an OPENING is served only while the node has had the volume open since that opening: after a later
  * one, the client's page cache would be stale.
@@ -27,6 +28,11 @@ export function guestExportName(id: VolumeId, clusterId: string, opening: number
 
 export function isHostDevice(exportName: string): boolean {
   return exportName.startsWith('device/');
+}
+
+/** Returns true if the client has chosen a replaced volume knowingly, although it uses the id. */
+export function expectsReplaced(exportName: string): boolean {
+  return isHostDevice(exportName) && exportName.split('/')[4] === 'replaced';
 }
 
 export function isGuestExport(exportName: string): boolean {

@@ -35,7 +35,7 @@ import {
 import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
-import { clusterIn, find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
+import { clusterIn, find, get, numberOf, refuseOutdated, topologyOf, volumeIdOf } from './volume-ids.ts';
 
 const DEFAULT_SIZE_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
@@ -93,7 +93,9 @@ function volumeMethods(
 
     async ControllerExpandVolume({ volumeId, capacityRange, volumeCapability }) {
       requireFields({ volumeId, capacityRange });
-      const { id, size } = await get(api, volumeId, 'volume');
+      const volume = await get(api, volumeId, 'volume');
+      refuseOutdated(volume);
+      const { id, size } = volume;
       const wanted = sizeIn(capacityRange, size, size);
       if (wanted > size) await api('resizeVolume', { name: `id:${id}`, body: { size: wanted } });
       const isComplete = volumeCapability && (volumeCapability.block || isForReading(volumeCapability));
@@ -143,6 +145,7 @@ async function provision(
   const kind = source?.snapshot ? 'snapshot' : 'volume';
   const original = await find(api, sourceId, kind);
   if (original !== null) {
+    refuseOutdated(original);
     return (kind === 'snapshot' ? cloneSnapshot : cloneVolume)(api, original, {
       ...wanted,
       size: sizeIn(range, original.size, original.size),
@@ -158,9 +161,10 @@ function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishV
     async ControllerPublishVolume({ volumeId, nodeId, volumeCapability }) {
       requireFields({ volumeId, nodeId });
       const shared = isForSeveralNodes(checkCapability(volumeCapability));
-      const { id } = await get(api, volumeId, 'volume');
+      const volume = await get(api, volumeId, 'volume');
+      refuseOutdated(volume);
       // Sticky: the pod outlives a restart of the node's daemon.
-      await api('openVolume', { name: `id:${id}`, body: { shared, sticky: true, node: nodeId } });
+      await api('openVolume', { name: `id:${volume.id}`, body: { shared, sticky: true, node: nodeId } });
       return {};
     },
 
@@ -216,8 +220,10 @@ function snapshotMethods(api: AdminRequest): Pick<Controller, 'CreateSnapshot' |
 /** A retry finds the snapshot of the first call even if its source has been deleted since. */
 async function takeSnapshot(api: AdminRequest, sourceVolumeId: string, name: string): Promise<VolumeView> {
   const source = await find(api, sourceVolumeId, 'volume');
-  if (source !== null)
+  if (source !== null) {
+    refuseOutdated(source);
     return api('snapshotVolume', { name: `id:${source.id}`, query: { ifMissing: true }, body: { name } });
+  }
   const sourceId = await numberOf(api, sourceVolumeId);
   const earlier = sourceId === null ? null : await findVolume(api, name);
   if (earlier?.kind === 'snapshot' && earlier.originId === sourceId) return earlier;

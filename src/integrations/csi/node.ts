@@ -16,7 +16,7 @@ import { checkCapability, fileSystemOf, isForReading } from './capabilities.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
 import { findOtherMount, publish, unpublish } from './target-mounts.ts';
-import { clusterIn, get, numberIn, topologyOf } from './volume-ids.ts';
+import { clusterIn, get, numberIn, refuseOutdated, topologyOf } from './volume-ids.ts';
 
 const GROWN_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
@@ -130,6 +130,8 @@ async function attach(
   capability: VolumeCapability,
 ): Promise<Attachment> {
   const volume = await get(api, volumeId, 'volume');
+  // A sticky open from before the replacement may still exist.
+  refuseOutdated(volume);
   const { id, name, hold } = volume;
   const node = (await api('identity')).name;
   const opening = hold.openings[node];

@@ -5,6 +5,7 @@
 import { status } from '@grpc/grpc-js';
 import type { Output, VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
+import { replacedError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
 
@@ -60,4 +61,14 @@ export async function get(api: AdminRequest, volumeId: string, kind: 'volume' | 
   const found = await find(api, volumeId, kind);
   if (found === null) throw new StatusError(status.NOT_FOUND, `there is no ${kind} ${volumeId}`);
   return found;
+}
+
+/** Refuses the handle of a replaced volume, whose data a pod, a clone or a snapshot must not get. */
+export function refuseOutdated(volume: VolumeView): void {
+  const error = replacedError(volume);
+  if (error === null) return;
+  throw new StatusError(
+    status.FAILED_PRECONDITION,
+    `${error.message} (to update the claim, see \`archipelago kubernetes replacements --help\`)`,
+  );
 }

@@ -1,6 +1,6 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, refuseReplaced, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
 import { type HelperValues, startHelper } from './device-helper.ts';
 import { hasItsDevice, whilePinned } from './identity.ts';
@@ -119,6 +119,7 @@ class HelperDevices implements HostDevices {
     const deadline = clock.nowMs() + START_TIMEOUT_MS;
     // Address the volume by id: when the helper reconnects, the name may belong to another volume.
     const location = await this.options.api('volumeUri', { name: `id:${volume.id}` });
+    if (!volume.readOnly) refuseReplaced({ ...location, name: volume.name });
     await makePrivateDirectory(this.directory);
     for (;;) {
       const known = await readRecord(this.directory, volume.id);
@@ -253,7 +254,7 @@ class HelperDevices implements HostDevices {
 
   private valuesFor(
     { id, name, readOnly, opening, standsInFor }: AttachRequest,
-    { uri, reconnectSeconds = 300, clusterId }: Output<'volumeUri'>,
+    { uri, reconnectSeconds = 300, clusterId, replaced }: Output<'volumeUri'>,
   ): HelperValues {
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
@@ -263,7 +264,7 @@ class HelperDevices implements HostDevices {
       readOnly: readOnly ? 'yes' : 'no',
       directory: this.directory,
       server,
-      export: ['device', target.exportName, opening, clusterId].join('/').replace(/\/+$/, ''),
+      export: ['device', target.exportName, opening, clusterId, replaced && 'replaced'].join('/').replace(/\/+$/, ''),
       ...(clusterId !== undefined && { clusterId }),
       ...(opening !== undefined && { opening: String(opening) }),
       ...(standsInFor !== undefined && { standsInFor }),

@@ -16,7 +16,8 @@ export async function serveHttp(node: Components): Promise<void> {
   const { config, raft, links, services, log } = node;
   const { cluster } = services;
   const { clocks } = node.diagnostics;
-  const health = new HealthMonitor({ cluster, raft, links, clocks, status: () => clusterStatus(cluster, node) });
+  const status = () => clusterStatus(cluster, node);
+  const health = new HealthMonitor({ cluster, clusterId: config.clusterId, raft, links, clocks, status });
   node.health = health;
   const handlers = services.createAdmin({
     health,

@@ -4,15 +4,20 @@
  * it, and the nodes refuse its clients by the same record (ADR 63).
  */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { FEATURES, REPLACED_LABEL } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { mutableVolume, ownableVolume, staleEpoch, update } from '../lookup.ts';
 import { checkTime, checkVolumeName } from '../names.ts';
 import { sealingAllOwners } from '../ownership/seal-requests.ts';
-import { epoch, replacement, volumeId, volumeRecord } from '../records.ts';
+import { epoch, replacement, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
 import { renamingWriters } from '../reserved-names.ts';
 import { changedLabels, checkVolumeLabels } from './labels.ts';
 import { checkNew, sortedLabels } from './volumes.ts';
+
+/** Also true for a volume that was replaced below feature level 7. That has only the label, and stays writable. */
+export function isReplaced({ kind, labels, replaced }: VolumeRecord): boolean {
+  return replaced !== undefined || (kind === 'volume' && REPLACED_LABEL in labels);
+}
 
 export const replacedCommands = {
   /**
@@ -43,7 +48,7 @@ export const replacedCommands = {
     FEATURES.replacedVolumes,
   ),
 
-  /** Null accepts the volume. An adoption also sets a mark that the recovered state lacks, even in the trash. */
+  /** Null accepts the volume. An adoption or a promotion sets the mark alone, even in the trash. */
   markReplaced: command(
     { id: volumeId, replacement: replacement.nullable() },
     volumeRecord,

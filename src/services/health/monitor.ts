@@ -25,6 +25,7 @@ const CLOCK_REUSE_MS = 60_000;
 
 export interface HealthMonitorOptions {
   readonly cluster: Pick<ClusterAccess, 'node' | 'clock' | 'registry' | 'tryNode' | 'members'>;
+  readonly clusterId: string;
   readonly raft: Pick<ClusterAccess['raft'], 'readBarrier'> & {
     status(): { leader: string | null; voters: readonly string[] };
   };
@@ -79,7 +80,7 @@ export class HealthMonitor {
 
   private latestFacts(): HealthFacts {
     const { registry, clock } = this.options.cluster;
-    return { ...this.latest!.survey, ...registryFacts(registry, clock.wallMs()) };
+    return { ...this.latest!.survey, ...registryFacts(registry, this.options.clusterId, clock.wallMs()) };
   }
 
   private assess(facts: HealthFacts): HealthView {

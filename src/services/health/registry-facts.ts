@@ -2,17 +2,18 @@
 
 import type { HealthFacts } from '../../api/health/facts.ts';
 import { MAX_AFFECTED } from '../../api/health/health.ts';
-import { DOUBT_LABEL, type VolumeId } from '../../base/index.ts';
-import { doubtOf, type Registry } from '../../registry/index.ts';
+import { DOUBT_LABEL, REPLACED_LABEL, type VolumeId } from '../../base/index.ts';
+import { doubtOf, isReplaced, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { scheduleViews } from '../schedules/views.ts';
 import { scrubResults } from '../scrub/handlers.ts';
 import { findDormant } from '../standby/failback.ts';
+import { findNameConflicts } from '../standby/replaced-volumes.ts';
 import { standbySummary } from '../standby/views.ts';
 import { isListed } from '../volumes/filters.ts';
 
 export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'clocks' | 'leader'>;
 
-export function registryFacts(registry: Registry, nowMs: number): RegistryFacts {
+export function registryFacts(registry: Registry, clusterId: string, nowMs: number): RegistryFacts {
   const { last, wanted, cycle } = registry.collection();
   const index = registry.table();
   return {
@@ -22,11 +23,21 @@ export function registryFacts(registry: Registry, nowMs: number): RegistryFacts 
     isRestoreUnconfirmed: registry.siteRestore?.isConfirmed === false,
     standby: standbySummary(registry, nowMs),
     dormantScheduleIds: findDormant(registry).map(({ scheduleId }) => scheduleId),
+    standbyConflicts: findNameConflicts(registry, clusterId),
+    replacedInUse: findReplacedInUse(registry),
     liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
     scrub: scrubResults(registry),
     schedules: scheduleViews(registry, nowMs),
     gc: { last, pending: wanted > cycle || registry.removals.size > 0 },
   };
+}
+
+function findReplacedInUse(registry: Registry): VolumeRecord[] {
+  const bySource = registry.indexes.byLabel(REPLACED_LABEL);
+  return registry
+    .byIds([...bySource.keys()].flatMap((source) => bySource.ids(source)))
+    .filter((record) => isReplaced(record) && !record.replaced && registry.clientNodesOf(record.id).length > 0)
+    .sort((a, b) => a.id - b.id);
 }
 
 function volumeFacts(registry: Registry): Pick<RegistryFacts, 'summary' | 'volumes'> {

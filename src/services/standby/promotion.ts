@@ -13,7 +13,8 @@ import { accountRestoreHandlers } from '../site/accounts.ts';
 import { giveName } from '../volumes/reserved-names.ts';
 import { setAside } from '../volumes/setting-aside.ts';
 import { findSuperseded, strayWarnings, takeBack } from './failback.ts';
-import { findReplaced, replacedName } from './replaced-volumes.ts';
+import { findReplaced, markTrashedPredecessor, replacedName } from './replaced-volumes.ts';
+import { reportReplacements } from './replacement-report.ts';
 import { requireRun, SYNC_HINT } from './required-run.ts';
 import { pendingRunOf, promotedVolumeOf, standbySummary } from './views.ts';
 import { sourceWarnings } from './warnings.ts';
@@ -88,7 +89,8 @@ export async function promote(
     ...superseded.flatMap((each) => strayWarnings(registry, each, knownIds)),
   ];
   volumes.sort((a, b) => (a.name < b.name ? -1 : 1));
-  return { ok, dryRun, appliedRun: standby.applied?.run ?? null, volumes, resumedSchedules, warnings };
+  const report = reportReplacements(registry, options.config.clusterId, standbyId, records);
+  return { ok, dryRun, appliedRun: standby.applied?.run ?? null, volumes, resumedSchedules, warnings, ...report };
 }
 
 function refuseLoss({ applied, promotion }: Standby, { acceptLoss }: Request, replicas: number): void {
@@ -138,7 +140,9 @@ class Promoter {
   async makeRoom(record: ReplicaRecord, item: Item): Promise<void> {
     const { cluster, standby } = this;
     refuseDoubtful(record);
-    for (const old of findReplaced(cluster.registry, record.replica, this.options.config.clusterId)) {
+    const { clusterId } = this.options.config;
+    if (!this.request.dryRun) await markTrashedPredecessor(cluster, record.replica, clusterId);
+    for (const old of findReplaced(cluster.registry, record.replica, clusterId)) {
       const name = replacedName(old, standby.standbyId);
       if (!this.request.dryRun) await setAside(cluster, old, name, { name: item.name, handle: item.oldHandle });
       this.replacedIds.add(old.id);

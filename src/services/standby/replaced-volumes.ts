@@ -1,11 +1,12 @@
 /** The volumes that a promotion replaces. They keep their data, under another name. */
-import { FIRST_VOLUME, type VolumeId, withSuffix } from '../../base/index.ts';
-import type { Registry, Replica, VolumeRecord } from '../../registry/index.ts';
+import { FIRST_VOLUME, supports, type VolumeId, withSuffix } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { currentReplicas, type Registry, type Replica, type VolumeRecord } from '../../registry/index.ts';
 
 /** Returns the volume that the followed one once took over from, and the one that `archipelago up` has created. */
-export function findReplaced(registry: Registry, { settings }: Replica, clusterId: string): VolumeRecord[] {
-  const { restoredFrom, name } = settings;
-  const old = restoredFrom?.clusterId === clusterId ? registry.byId(Number(restoredFrom.id) as VolumeId) : null;
+export function findReplaced(registry: Registry, replica: Replica, clusterId: string): VolumeRecord[] {
+  const { name } = replica.settings;
+  const old = findPredecessor(registry, replica, clusterId);
   const first = name === FIRST_VOLUME.name ? registry.byName(name) : null;
   const isUnused =
     first !== null &&
@@ -13,9 +14,34 @@ export function findReplaced(registry: Registry, { settings }: Replica, clusterI
     first.epoch === 0 &&
     first.root === null &&
     Object.keys(first.labels).length === 0;
+  return [...(old === null || old.trashed ? [] : [old]), ...(isUnused ? [first] : [])];
+}
+
+/** Also finds it in the trash. */
+function findPredecessor(registry: Registry, { settings }: Replica, clusterId: string): VolumeRecord | null {
+  const { restoredFrom, createdAt } = settings;
+  const old = restoredFrom?.clusterId === clusterId ? registry.recordById(Number(restoredFrom.id) as VolumeId) : null;
   // A cluster whose disks were rolled back uses the same ids again, but a promotion keeps the date.
-  const isOld = old?.kind === 'volume' && old.createdAt <= settings.createdAt;
-  return [...(isOld ? [old] : []), ...(isUnused ? [first] : [])];
+  return old?.kind === 'volume' && old.createdAt <= createdAt ? old : null;
+}
+
+/** A predecessor in the trash keeps its id, so `trash restore` would let old definitions write to it again. */
+export async function markTrashedPredecessor(cluster: ClusterAccess, replica: Replica, clusterId: string) {
+  const old = findPredecessor(cluster.registry, replica, clusterId);
+  if (!old?.trashed || old.replaced || !supports(cluster.registry.level, 'replacedVolumes')) return;
+  const replacement = { successor: replica.settings.name, replacedAt: cluster.now() };
+  await cluster.propose({ type: 'markReplaced', id: old.id, replacement });
+}
+
+/** Returns the followed volumes whose names a promotion cannot free, in name order. */
+export function findNameConflicts(registry: Registry, clusterId: string): { name: string }[] {
+  const { standby } = registry;
+  if (standby === null || standby.promotion !== null) return [];
+  const replicas = Array.from(currentReplicas(registry.replicas(), standby).values(), ({ replica }) => replica);
+  const holders = replicas.flatMap(({ settings }) => registry.byName(settings.name) ?? []);
+  if (holders.length === 0) return [];
+  const replaced = new Set(replicas.flatMap((replica) => findReplaced(registry, replica, clusterId)));
+  return holders.filter((holder) => !replaced.has(holder)).sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 export function replacedName({ name }: VolumeRecord, standbyId: string): string {

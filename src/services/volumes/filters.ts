@@ -3,7 +3,14 @@ import type { VolumeState } from '../../api/admin.ts';
 import { combineTests, type FilterValues, valuesOf } from '../../api/filters.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, temporaryKindOf, type VolumeId, volumeIdIn } from '../../base/index.ts';
-import { doubtOf, type IdLookup, isHidden, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import {
+  doubtOf,
+  type IdLookup,
+  isHidden,
+  isReplaced,
+  type Registry,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 
 type Predicate = (record: VolumeRecord) => boolean;
 type Query = Omit<Input<'countVolumes'>['query'], 'without'>;
@@ -19,6 +26,7 @@ const IS_IN_STATE: Record<VolumeState, Predicate> = {
   doubtful: (record) => doubtOf(record) !== null,
   'lost-writes': ({ lostWrites }) => lostWrites !== undefined,
   protected: (record) => record.protected === true,
+  replaced: isReplaced,
 };
 
 export function statesOf(record: VolumeRecord): VolumeState[] {

@@ -3,13 +3,13 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, refuseReplaced } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
-import { acceptVolume } from './accepting.ts';
+import { acceptanceWarnings, acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { disconnectClients, listClients, settleClientNodes } from './clients.ts';
 import { volumeFamily } from './families.ts';
@@ -77,7 +77,8 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
     async acceptVolume({ name, body }, { signal }) {
       const record = await cluster.find(name);
       refuseAbandoned(signal);
-      return viewVolume(cluster, await acceptVolume(cluster, record, body.acceptLoss));
+      const accepted = await acceptVolume(cluster, record, body.acceptLoss);
+      return { ...(await viewVolume(cluster, accepted)), ...acceptanceWarnings(record, accepted) };
     },
     volumeUri: (input) => volumeUri(cluster, config, input),
     disconnectClients: async ({ name, body }, { signal }) =>
@@ -139,6 +140,7 @@ function resizeVolume(
   const { size: sizeBytes, shrink, force } = body;
   return changeVolume(cluster, { volume: name, signal, discardsData: shrink }, async (change) => {
     const { record } = change;
+    refuseReplaced(record);
     checkSize(sizeBytes, record.blockSizeBytes);
     if (sizeBytes < record.sizeBytes) {
       refuseProtected(record, 'shrunk');

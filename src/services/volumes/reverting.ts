@@ -2,10 +2,17 @@
  * Rolls a volume back to a snapshot. The registry reverts only a volume without an owner, so the owner releases it
  * first. The volume must have no clients, because their caches would no longer match it.
  */
-import { ArchipelagoError, DOUBT_LABEL, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, refuseReplaced, supports, type VolumeId } from '../../base/index.ts';
 import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import { sealToDiscard } from '../../cluster/sealing.ts';
-import { doubtOf, refuseDoubtful, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import {
+  doubtOf,
+  isReplaced,
+  type Registry,
+  refuseDoubtful,
+  refuseProtected,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { changeVolume } from './changing.ts';
 import { refuseInUse } from './in-use.ts';
 import type { VolumeChange } from './volume-change.ts';
@@ -24,6 +31,7 @@ export async function revertVolume(
   // The id is used from here on, in case the volume is renamed.
   const first = await cluster.find(name);
   const { id } = first;
+  refuseLeftBehind(cluster.registry, first, snapshot);
   const retryOn = (error: ArchipelagoError) => error.code === 'timeout' || hadNoEffect(error);
   const request = { volume: `id:${id}`, first, signal, discardsData: true, timeoutMs: TIMEOUT_MS, retryOn };
   const reverted = await changeVolume(cluster, request, async (change) => {
@@ -40,10 +48,28 @@ export async function revertVolume(
   return cluster.registry.byId(id) ?? reverted;
 }
 
+/** A snapshot from before a failback or a restore has the name of the successor, but belongs to the old volume. */
+function refuseLeftBehind(registry: Registry, volume: VolumeRecord, snapshot: VolumeRecord): void {
+  const { kind, originId } = snapshot;
+  if (kind !== 'snapshot' || originId === null || originId >= volume.id || volume.restoredFrom === undefined) return;
+  const origin = registry.byId(originId);
+  if (origin !== null && !isReplaced(origin)) return;
+  const holder = origin === null ? `the removed volume id:${originId}` : `the replaced volume '${origin.name}'`;
+  const cause = `it belongs to ${holder}, and a promotion or a restore has created '${volume.name}' since`;
+  throw new ArchipelagoError(
+    'invalid-argument',
+    `'${snapshot.name}' is no snapshot of volume '${volume.name}': ${cause}`,
+    {
+      hint: 'snapshots stay with the old volume; to use its data, make a new volume with `archipelago volume clone`',
+    },
+  );
+}
+
 async function attempt(cluster: ClusterAccess, change: VolumeChange, snapshotId: VolumeId): Promise<VolumeRecord> {
   const { registry } = cluster;
   const { record } = change;
   const { id, epoch, name, owner } = record;
+  refuseReplaced(record);
   refuseProtected(record, 'reverted');
   await refuseInUse(cluster, record, 'revert');
   // A client that attaches from now on makes a node the owner, under a new epoch.

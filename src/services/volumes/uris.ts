@@ -1,7 +1,7 @@
 /** The NBD URIs of a volume, and the disk definitions that contain them. */
 import type { Output } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError, refuseReplaced, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
@@ -22,7 +22,7 @@ export async function volumeUri(
   const { level } = cluster.registry;
   const exportName = chooseExport(cluster, clusterId, record, request);
   const reconnectSeconds = Math.ceil(ioTimeoutMs / 1000);
-  const readOnly = record.kind === 'snapshot';
+  const readOnly = record.kind === 'snapshot' || record.replaced !== undefined;
   const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds, readOnly);
   const commonUri = nbdAlias && unixNbdUri(nbdAlias, exportName);
   return {
@@ -41,11 +41,14 @@ export async function volumeUri(
     // Ganeti's provider looks for the fields above only in the text before the labels.
     labels: { ...record.labels },
     readOnly,
+    ...(record.replaced && { replaced: record.replaced }),
   };
 }
 
 function chooseExport(cluster: ClusterAccess, clusterId: string, record: VolumeRecord, { name, query }: UriRequest) {
   const { level } = cluster.registry;
+  // These exports have the id, by which a replaced volume is not served.
+  if (query.guest || query.bound || query.pinned) refuseReplaced(record);
   if (query.guest || query.bound) {
     requireFeature(level, 'guestExports', 'a guest export');
     const opening = query.bound ? lastingOpening(record, query.node ?? cluster.node) : null;

@@ -209,6 +209,8 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ],
   ['warning standby-failing', 'the disk has failed', standby({ problem: ERROR })],
   ['warning standby-lagging', day(-1), standby({ lagging: true })],
+  ['warning standby-name-conflict', 'volume db', { standbyConflicts: [{ name: 'db' }] }],
+  ['warning replaced-volume-in-use', 'volume db-old has', { replacedInUse: [{ name: 'db-old' }] }],
   ['warning promotion-unfinished', 'no record', promoted({ recorded: false })],
   ['warning promotion-unfinished', '2 volumes without a backup', promoted({ volumesWithoutBackup: 2 })],
   ['warning promotion-unfinished', 'not created 1 volume', promoted({ pendingVolumes: 1 })],

@@ -37,6 +37,25 @@ it.each([
   else expect(readBase()).toBeNull();
 });
 
+it('serves a replaced volume only by its name, and names its successor only to a client with access', async () => {
+  const { host, change } = start();
+  change('disk', { replaced: { successor: 'next', replacedAt: 'noon' } });
+  await expect(host.attach('id:1')).rejects.toThrow('there is no volume');
+  change('disk', { ...grant(), writers: [{ name: 'former' }] as never });
+  for (const call of ['describe', 'attach'] as const) {
+    for (const name of ['id:1', 'former', 'device/id:1'])
+      await expect(host[call](name), name).rejects.toThrow("volume 'next' replaced it");
+    await expect(host[call]('disk')).resolves.toMatchObject({ sizeBytes: SIZE });
+  }
+});
+
+it('refuses a volume whose replacement arrives during the attachment', async () => {
+  const { volumes, registry, change } = createRecords(...NAMES);
+  const attaching = new ClientExports(new RamDirectory(volumes), registry).attach('id:1');
+  change('disk', { replaced: { successor: 'next', replacedAt: 'noon' } });
+  await expect(attaching).rejects.toThrow("volume 'next' replaced it");
+});
+
 it('keeps a device only while the grant covers its mode', async () => {
   const { host, change } = start();
   change('disk', grant());

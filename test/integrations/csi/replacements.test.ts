@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { Readable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
+import { REPLACED_LABEL } from '../../../src/base/index.ts';
 import { claimLabels } from '../../../src/integrations/csi/labels.ts';
 import type { VolumeCapability } from '../../../src/integrations/csi/messages.ts';
 import { rebuildResources } from '../../../src/integrations/csi/replacements/from-labels.ts';
@@ -50,6 +51,12 @@ describe('the resources of a surviving Kubernetes', () => {
     item(3),
     item(4, { oldHandle: 'old-3' }),
     item(5, { oldHandle: 'new-5' }),
+    // Two failbacks, and an older copy that a restore has set aside.
+    item(6, { oldHandle: null, labels: { [REPLACED_LABEL]: 'old-7' } }),
+    item(7, { labels: { [REPLACED_LABEL]: 'old-8' } }),
+    item(8),
+    item(9, { oldHandle: 'old-8', labels: { [REPLACED_LABEL]: 'old-8' } }),
+    item(10, { labels: { [REPLACED_LABEL]: 'old-10' } }),
   ];
   const replace = async (...items: object[]) =>
     replaceResources({ clusterId: 'new', items: inventory }, await read(JSON.stringify({ items })));
@@ -71,6 +78,10 @@ describe('the resources of a surviving Kubernetes', () => {
     expect((await replace(volume('new-5'))).items).toMatchObject([volume('new-105')]);
   });
 
+  it.each(['new-106', 'old-7', 'new-107', 'old-8', 'new-109'])('never get a replaced volume for %s', async (handle) => {
+    expect((await replace(volume(handle))).items).toMatchObject([volume('new-108')]);
+  });
+
   it('stay if their handle is valid, or that of another driver', async () => {
     const other = volume('', { csi: { driver: 'other', volumeHandle: 'old-1' } });
     const result = await replace(volume('new-101'), other, volume('', { csi: undefined }), attachment);
@@ -84,6 +95,7 @@ describe('the resources of a surviving Kubernetes', () => {
   it.each([
     ['old-101 has not been restored', volume('old-101')],
     ["restored as 'pvc-3' and 'pvc-4'", volume('old-3')],
+    ['old-10 has not been restored', volume('old-10')],
     ['set its claimRef', volume('old-1', { claimRef: undefined })],
   ])('are left out: %s', async (reason, old) => {
     expect(await replace(old)).toEqual({ items: [], warnings: [expect.stringContaining(reason)], isComplete: false });

@@ -48,7 +48,7 @@ function member(node = 'n2', level = 5) {
   });
   const clocks = async () =>
     [0, 0, world.skewMs].map((clockOffsetMs, at) => ({ name: `n${at + 1}`, clockOffsetMs, roundTripMs: 0 }));
-  const monitor = new HealthMonitor({ cluster, raft, links, clocks, status: async () => world.view });
+  const monitor = new HealthMonitor({ cluster, clusterId: 'own', raft, links, clocks, status: async () => world.view });
   const handlers = healthHandlers(cluster, monitor);
   const mute = (code: string) => handlers.muteFinding({ code, body: { durationMs: 60_000 } });
   const doubt = (name: string, reason: string | null = 'stale') => {

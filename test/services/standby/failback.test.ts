@@ -22,7 +22,7 @@ function supersededBy(clusterId: string, settings = {}) {
   };
   setClients(false);
   const findings = () =>
-    assessHealth({ ...HEALTHY, ...registryFacts(harness.registry, Date.parse(NOON)) })
+    assessHealth({ ...HEALTHY, ...registryFacts(harness.registry, 'own', Date.parse(NOON)) })
       .findings.map(({ code }) => code)
       .filter((code) => code.startsWith('schedule-'));
   return { harness, setClients, findings };

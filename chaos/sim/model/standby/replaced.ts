@@ -13,9 +13,10 @@ export async function checkReplaced(site: Site, { id, image }: Volume): Promise<
     const device = await data.devices.attach(address);
     return work(device).finally(() => device.close());
   };
+  const write = (device: Device) => submit(device, IO_WRITE, 0, new Uint8Array(SECTOR_BYTES).fill(1));
   const attempts = {
-    'a client with its id': () => withClient(`id:${id}`, readImage),
-    'a write': () => withClient(name, (device) => submit(device, IO_WRITE, 0, new Uint8Array(SECTOR_BYTES).fill(1))),
+    'a write by its id': () => withClient(`id:${id}`, write),
+    'a write by its name': () => withClient(name, write),
     'a resize': () => admin.request('resizeVolume', { name, body: { size: 2 * sizeBytes } }),
   };
   site.count('replaced volume');

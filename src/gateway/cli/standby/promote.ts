@@ -10,6 +10,7 @@ import { handleSections } from '../backup/site-report.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { interruptible } from '../progress.ts';
+import { replacementSections } from '../volumes/replacement-report.ts';
 import { summaryOf } from './status.ts';
 
 interface PromoteOptions {
@@ -28,8 +29,9 @@ export function promoteCommand(): LeafCommand<PromoteOptions> {
     summary: 'Stop following, and create writable volumes with their names and settings',
     details:
       'It first applies what the target has, unless that is unreachable. It copies no data, and stops no guest at ' +
-      'the primary. In a failback, the old volumes keep their data under other names. After a conflict, it exits ' +
-      'with status 1, and a repetition creates the remaining volumes.',
+      'the primary. In a failback, the old volumes keep their data under other names, and refuse writers. It ' +
+      'lists the definitions, devices and claims that need an update. After a conflict, it exits with status 1, ' +
+      'and a repetition creates the remaining volumes.',
     options: [
       new Option('--yes', 'do not ask; required without a terminal'),
       new Option('--dry-run', 'list what it would do, and change nothing'),
@@ -72,7 +74,8 @@ async function askToPromote(view: StandbyView): Promise<void> {
     throw new ArchipelagoError('cancelled', 'the standby was not promoted');
 }
 
-function promotionText({ ok, dryRun, volumes, resumedSchedules }: Promotion): string {
+function promotionText(promotion: Promotion): string {
+  const { ok, dryRun, volumes, resumedSchedules } = promotion;
   const rows = volumes.map(({ name, snapshotAt, state }) => [
     name,
     formatTime(snapshotAt),
@@ -90,7 +93,11 @@ function promotionText({ ok, dryRun, volumes, resumedSchedules }: Promotion): st
       ? ['Back them up next: archipelago schedule create --help']
       : []),
   ];
-  const sections = [rows.length > 0 ? table(['VOLUME', 'DATA AS OF', 'STATE'], rows) : '', ...handleSections(volumes)];
+  const sections = [
+    rows.length > 0 ? table(['VOLUME', 'DATA AS OF', 'STATE'], rows) : '',
+    ...replacementSections(promotion),
+    ...handleSections(volumes),
+  ];
   return [...sections, ...[notes, conclusion].map((lines) => lines.map(visible).join('\n'))]
     .filter(Boolean)
     .join('\n\n');

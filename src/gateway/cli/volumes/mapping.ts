@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
-import { ArchipelagoError, volumeIdIn } from '../../../base/index.ts';
+import { ArchipelagoError, refuseReplaced, volumeIdIn } from '../../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystemName } from '../../../integrations/host-device/file-system-names.ts';
 import type {
   HostDevices,
@@ -59,6 +59,8 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       const volume = await call.api('volumeInfo', { name: checkedName(args[0]!) });
       const { id, name } = volume;
       const readOnly = options.readOnly === true || volume.kind === 'snapshot';
+      // An id may come from a script of before the replacement.
+      if (!readOnly || args[0] !== name) refuseReplaced(volume);
       const devices = await hostDevices(call, { driver: wanted });
       if (path === undefined) {
         const { cleanUpFormatting } = await import('../../../integrations/host-device/formatting.ts');

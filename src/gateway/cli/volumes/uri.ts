@@ -1,6 +1,6 @@
 /** `archipelago volume uri`. */
 import { type Command, Option } from 'commander';
-import { requireFeature } from '../../../base/index.ts';
+import { refuseReplaced, replacedError, requireFeature } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../../nbd/attaching.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
@@ -64,6 +64,9 @@ export function addUriCommand(volume: Command, session: CliSession): void {
         else requireFeature(level, 'clusterDevices', '--pinned');
       }
       const response = await node.request('volumeUri', input);
+      const volume = { ...response, name: input.name };
+      if (input.name === `id:${response.id}`) refuseReplaced(volume);
+      if (response.replaced) warn([`${replacedError(volume)!.message}; this export is read-only`]);
       const view = { ...response, uri: localUriFor(format, response.uri, response.commonUri) };
       const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
       // Older nodes do not report `readOnly` or `reconnectSeconds`.

@@ -231,10 +231,11 @@ function addInspectCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ iAcceptLoss?: true }>(volume, session, {
     usage: 'accept <volume>',
-    summary: 'Accept a doubtful volume or snapshot after a recovery',
+    summary: 'Serve a doubtful volume or snapshot, or make a replaced volume writable',
     details:
       'A recovery sets the label archipelago/doubtful on volumes and snapshots that it cannot verify, and they ' +
-      'are not served until you accept them as they are. Run `volume check` first.',
+      'are not served until you accept them as they are. Run `volume check` first. A volume that a promotion ' +
+      'or a restore has replaced has outdated data. Once you accept it, guests with its id write to it again.',
     options: [
       new Option(
         '--i-accept-loss',
@@ -246,6 +247,7 @@ function addInspectCommands(volume: Command, session: CliSession): void {
     async run({ args, options, api }) {
       const body = { acceptLoss: options.iAcceptLoss === true };
       const view = await api('acceptVolume', { name: checkedName(args[0]!), body });
+      warn(view.warnings);
       return { json: view, text: volumeLine('Accepted', view) };
     },
   });

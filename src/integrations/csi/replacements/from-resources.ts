@@ -20,7 +20,7 @@ export function replaceResources({ clusterId, items }: Inventory, resources: rea
     // After a failback, the old volume still exists, with outdated data.
     const successor = current.get(handle)?.[REPLACED_LABEL];
     if (current.has(handle) && successor === undefined) return null;
-    const copies = restored.get(successor ?? handle) ?? [];
+    const copies = currentCopies(restored, successor ?? handle);
     if (copies.length === 1) return copies[0]!;
     const reason =
       copies.length === 0
@@ -47,6 +47,18 @@ export function replaceResources({ clusterId, items }: Inventory, resources: rea
     if (snapshot) replaceSnapshot(result, old, owners.get(old.metadata.name), snapshot);
   }
   return result;
+}
+
+/** Returns the volumes that were restored from `handle`. After several switches, the successors stand in for them. */
+function currentCopies(restored: ReadonlyMap<string | null, InventoryItem[]>, handle: string): InventoryItem[] {
+  const sources = new Set([handle]);
+  for (const source of sources) {
+    const copies = restored.get(source) ?? [];
+    const current = copies.filter(({ labels }) => !(REPLACED_LABEL in labels));
+    if (current.length > 0) return current;
+    for (const { labels } of copies) sources.add(labels[REPLACED_LABEL]!);
+  }
+  return [];
 }
 
 function replaceVolume(result: Replacements, old: PersistentVolume, volume: InventoryItem, clusterId: string): void {

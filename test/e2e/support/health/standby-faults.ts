@@ -1,6 +1,8 @@
 /** Faults of a standby and of its primary. Each starts the other site itself. */
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
+import { REPLACED_LABEL } from '../../../../src/base/index.ts';
+import { NbdClient } from '../../../../src/nbd/client.ts';
 import { temporaryDirectory } from '../clients.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { createMirroredVolume, follow, MIRROR, mirror, runMirror } from '../standby.ts';
@@ -37,6 +39,26 @@ export const STANDBY_FAULTS: readonly Fault[] = [
       await primary.admin('n1').request('createSchedule', { body });
       await follow(cluster, target);
       return () => runMirror(primary);
+    },
+  },
+  {
+    name: 'a standby with a volume of a followed name',
+    findings: { 'standby-name-conflict': 'warning' },
+    affects: 'db',
+    async cause(cluster) {
+      await cluster.createVolume('db', '1M');
+      await follow(cluster, await startMirror(await startOtherSite()));
+      return () => cluster.json('volume', 'rename', 'db', 'own');
+    },
+  },
+  {
+    name: 'a client of a volume that was replaced below feature level 7',
+    findings: { 'replaced-volume-in-use': 'warning' },
+    affects: 'old',
+    async cause(cluster) {
+      await cluster.json('volume', 'create', 'old', '--size', '1M', '--label', `${REPLACED_LABEL}=other-1`);
+      const guest = await NbdClient.connect(cluster.uri('old', 'n1'));
+      return () => guest.close();
     },
   },
   {

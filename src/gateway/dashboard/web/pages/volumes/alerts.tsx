@@ -2,14 +2,15 @@
 
 import type { VolumeInfoView } from '../../../../../api/admin.ts';
 import { formerNameText } from '../../../../../api/text/former-names.ts';
-import { DOUBT_LABEL } from '../../../../../base/labels.ts';
+import { DOUBT_LABEL, REPLACED_LABEL } from '../../../../../base/labels.ts';
 import { formatBytes, formatList, plainText, sentence } from '../../../../web/format.ts';
 import { tick } from '../../../../web/visibility.ts';
 import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
 import { Button, Notice, Time } from '../../ui.ts';
 import { checkVolume, migrations } from './changing.tsx';
-import { acceptVolume } from './destroying.tsx';
+import { acceptReplaced, acceptVolume } from './destroying.tsx';
+import { listLink } from './target.ts';
 
 /** How long a change of the owner is announced. */
 const RECENT_MS = 60_000;
@@ -43,6 +44,7 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
           )}
         </Notice>
       )}
+      <ReplacementNotice volume={volume} />
       {volume.formerNames?.map((former) => (
         <Notice key={`${former.node}/${former.name}`} tone="warning">
           <p>
@@ -76,6 +78,31 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
         <OwnershipNotice volume={volume} />
       </div>
     </>
+  );
+}
+
+function ReplacementNotice({ volume }: { volume: VolumeInfoView }) {
+  const { replaced, labels } = volume;
+  if (replaced === undefined && !(REPLACED_LABEL in labels)) return null;
+  // The first acceptance of a doubtful volume removes only the doubt.
+  const accept = can('acceptVolume') && !(DOUBT_LABEL in labels) && (
+    <Button small onClick={() => acceptReplaced(volume)}>
+      Accept
+    </Button>
+  );
+  return (
+    <Notice tone="warning" action={accept}>
+      <strong>This volume was replaced, and its data is outdated.</strong>{' '}
+      {replaced ? (
+        <>
+          <a href={listLink({ search: replaced.successor })}>{plainText(replaced.successor)}</a> took its place (
+          <Time value={replaced.replacedAt} exact />
+          ). It refuses writers, and all clients that use its id. You can export it, or clone a snapshot of it.
+        </>
+      ) : (
+        'Clients can still write to it. Update the definitions, devices and claims that have its id.'
+      )}
+    </Notice>
   );
 }
 

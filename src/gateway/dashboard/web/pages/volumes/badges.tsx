@@ -5,6 +5,7 @@ import { Badge, type Tone } from '../../ui.ts';
 const MARKED: Partial<Record<VolumeState, readonly [Tone, string]>> = {
   doubtful: ['danger', 'Doubtful'],
   'lost-writes': ['warning', 'Lost writes'],
+  replaced: ['warning', 'Replaced'],
   locked: ['info', 'Locked'],
   protected: ['neutral', 'Protected from removal'],
 };

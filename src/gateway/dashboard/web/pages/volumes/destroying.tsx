@@ -197,3 +197,22 @@ export function acceptVolume(volume: Target): void {
     run: () => accept(false).catch(confirmLoss),
   });
 }
+
+export function acceptReplaced(volume: Target): void {
+  confirmAction({
+    title: 'Accept the outdated volume?',
+    body: (
+      <p>
+        <StrongName text={volume.name} /> becomes an ordinary volume. A guest that still has its id then gets the
+        outdated data, and can write to it.
+      </p>
+    ),
+    action: 'Accept',
+    danger: true,
+    async run() {
+      const { warnings } = await api('acceptVolume', { name: await addressOf(volume), body: { acceptLoss: false } });
+      toast(`Accepted ${volume.name}.`);
+      toastWarnings(warnings);
+    },
+  });
+}

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { FamilyView, VolumeInfoView } from '../../../../../api/admin.ts';
-import { DOUBT_LABEL } from '../../../../../base/labels.ts';
+import { DOUBT_LABEL, REPLACED_LABEL } from '../../../../../base/labels.ts';
 import { nowMs } from '../../../../web/clock.ts';
 import { formatBytes } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
@@ -79,7 +79,7 @@ export function VolumePage({ id }: { id: string }) {
           <ClientsCard volume={volume} />
         </div>
       </div>
-      <ConnectCard volume={volume} owner={volume.owner?.node} />
+      {!volume.replaced && <ConnectCard volume={volume} owner={volume.owner?.node} />}
       <ChildrenCard volume={volume} family={family} />
       <AccessCard volume={volume} />
       <ActivityCard id={id} />
@@ -98,11 +98,12 @@ export function VolumePage({ id }: { id: string }) {
   );
 }
 
-function badgesOf({ kind, labels, lostWritesAt, hold, protected: isProtected }: VolumeInfoView) {
+function badgesOf({ kind, labels, lostWritesAt, hold, replaced, protected: isProtected }: VolumeInfoView) {
   return (
     <>
       {kind === 'snapshot' && <Badge>Snapshot</Badge>}
       {DOUBT_LABEL in labels && stateBadges(['doubtful'])}
+      {(replaced || REPLACED_LABEL in labels) && stateBadges(['replaced'])}
       {lostWritesAt !== null && stateBadges(['lost-writes'])}
       {hold.mode === 'locked' && stateBadges(['locked'])}
       {isProtected && stateBadges(['protected'])}
@@ -112,13 +113,13 @@ function badgesOf({ kind, labels, lostWritesAt, hold, protected: isProtected }: 
 
 function summaryOf(volume: VolumeInfoView): string {
   const { kind, size, owner } = volume;
-  const served = kind === 'snapshot' ? 'read-only' : owner ? `owned by ${owner.node}` : 'no owner';
+  const served = kind === 'snapshot' || volume.replaced ? 'read-only' : owner ? `owned by ${owner.node}` : 'no owner';
   return [formatBytes(size), served, clientsText(volume)].join(' · ');
 }
 
 function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
   const isVolume = volume.kind === 'volume';
-  const snapshots = isVolume && family ? childrenOf(family) : [];
+  const snapshots = isVolume && !volume.replaced && family ? childrenOf(family) : [];
   const origin = !isVolume && volume.origin !== null ? { id: volume.originId! } : null;
   const item = (text: string, action: (volume: VolumeInfoView) => unknown, danger = false) => ({
     text,
@@ -147,7 +148,7 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
       {isVolume && can('snapshotVolume') && button('Snapshot', takeSnapshot, 'primary')}
       {!isVolume && can('cloneSnapshot') && button('Clone', cloneSnapshot, 'primary')}
       {can('createBackup') && button('Back up', backUp)}
-      {isVolume && can('resizeVolume') && button('Resize', resizeVolume)}
+      {isVolume && !volume.replaced && can('resizeVolume') && button('Resize', resizeVolume)}
       {isVolume && can('migrateVolume') && button('Migrate', migrateVolume)}
       <Menu label="More actions" items={items}>
         More

@@ -16,6 +16,7 @@ const STATES: Record<VolumeState, string> = {
   doubtful: 'Doubtful',
   'lost-writes': 'Lost writes',
   protected: 'Protected from removal',
+  replaced: 'Replaced',
 };
 
 const GAPS: Record<CoverageGap, string> = {
