@@ -5,6 +5,7 @@ import type { AdminClient } from '../api/client/client.ts';
 import { plural } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { readKeyFile, weakKeyWarnings } from './crypto/key-file.ts';
+import { noncurrentVersionWarnings } from './noncurrent-versions.ts';
 import { ownStoreWarnings } from './own-store.ts';
 
 /** Needs no cluster, but warns of a target in the store of `client`. */
@@ -17,7 +18,7 @@ export async function initTarget({
   const repaired = created ? [] : await identity.repair();
   const id = await identity.initialize();
   const warnings = client ? await ownStoreWarnings({ target, client }) : [];
-  warnings.push(...identity.defects, ...identity.keyWarnings);
+  warnings.push(...identity.defects, ...identity.keyWarnings, ...(await noncurrentVersionWarnings(target)));
   return { id, encrypted: identity.isEncrypted, created, repaired, warnings };
 }
 

@@ -11,10 +11,11 @@ import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS, type TargetContext } from '../cont
 import { HashTable } from '../hash-table.ts';
 import { readNeededChunks } from '../layers/chunk-groups.ts';
 import { forEachManifest, type ManifestFile } from '../manifest-files.ts';
-import { ArchivedError, hasCode } from '../target/errors.ts';
+import { ArchivedError, FullBucketError, hasCode } from '../target/errors.ts';
 import { DAMAGED, listNames, MANIFESTS, RESTORING } from '../target/format.ts';
 import { confirmComplete, expireLeftovers, sweepWriters } from './leftovers.ts';
 import { References } from './references.ts';
+import { deleteUnannounced } from './unannounced.ts';
 
 /** Each round lists the manifests once, and every concurrent backup reads its deletion lists. */
 const ROUND_FILES = 32 * MAX_LIST_ENTRIES;
@@ -105,12 +106,16 @@ export class Pruner {
       const writer = writerOf(tagOf(name));
       return !running.has(writer) && (!interrupted.has(writer) || this.released.has(name));
     });
-    await this.delete(files, async (announced) => {
-      await this.references.update(this.report);
+    const { references, report, remove, context } = this;
+    const decide: Decision = async (announced) => {
+      await references.update(report);
       // A removed manifest must not return without its chunks after a power failure.
-      await this.context.target.sync(MANIFESTS);
-      return announced.filter(({ name }) => !this.references.has(name));
-    });
+      await context.target.sync(MANIFESTS);
+      return announced.filter(({ name }) => !references.has(name));
+    };
+    while (!(await this.delete(files, decide)))
+      if (!(await deleteUnannounced(files, { references, report, remove }, context)))
+        throw new FullBucketError(context.target);
   }
 
   /** Keeps one verified file of each chunk. Of two prunes that keep different ones, at least one sees the other. */
@@ -142,22 +147,28 @@ export class Pruner {
     });
   }
 
-  private async delete(files: ChunkFile[], decide: Decision): Promise<void> {
+  /** Consumes `files`. Returns false if some remain, because a full bucket refuses every deletion list. */
+  private async delete(files: ChunkFile[], decide: Decision): Promise<boolean> {
     const { target } = this.context;
     while (files.length > 0) {
       const { lists, count } = await this.announce(files);
-      await forEachBounded(await decide(files.splice(0, count)), PARALLEL_LOOKUPS, async (file) => {
-        const { sizeBytes } = await withStatus(target, file);
-        await target.remove(chunkKey(file.name));
-        this.remaining.delete(file.name);
-        this.totals.removedChunks++;
-        this.totals.freedBytes += sizeBytes ?? 0;
-        this.report();
-      });
+      if (count === 0) return false;
+      await forEachBounded(await decide(files.splice(0, count)), PARALLEL_LOOKUPS, this.remove);
       // After a failure the lists stay, because a deletion that timed out may still take effect.
       await forEachBounded(lists, PARALLEL_REQUESTS, (list) => target.remove(list));
     }
+    return true;
   }
+
+  private readonly remove = async (file: ChunkFile): Promise<void> => {
+    const { target } = this.context;
+    const { sizeBytes } = await withStatus(target, file);
+    await target.remove(chunkKey(file.name));
+    this.remaining.delete(file.name);
+    this.totals.removedChunks++;
+    this.totals.freedBytes += sizeBytes ?? 0;
+    this.report();
+  };
 
   /** On a full target, announces only the first files. Their deletion frees the space for the next lists. */
   private async announce(files: readonly ChunkFile[]): Promise<{ lists: string[]; count: number }> {
@@ -169,8 +180,9 @@ export class Pruner {
         lists.push(await writeDeletionList(this.context.target, names));
         count += names.length;
       } catch (error) {
-        if (!hasCode(error, 'no-space') || (count === 0 && names.length === 1)) throw error;
-        if (count > 0) break;
+        if (!hasCode(error, 'no-space')) throw error;
+        if (count > 0 || (names.length === 1 && error instanceof FullBucketError)) break;
+        if (names.length === 1) throw error;
         length = names.length >> 1;
       }
     }

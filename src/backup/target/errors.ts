@@ -14,6 +14,17 @@ export class ArchivedError extends ArchipelagoError {
   }
 }
 
+/** Unlike a file system, a bucket may go on refusing even empty files after some were removed. */
+export class FullBucketError extends ArchipelagoError {
+  constructor({ name }: Pick<Transport, 'name'>) {
+    super('no-space', `the target ${name} is full`, {
+      hint:
+        "raise the bucket's quota, or free space with a lower retention, `archipelago backup rm` or `backup prune`; " +
+        'the server may take minutes to count freed space',
+    });
+  }
+}
+
 export function hasCode(error: unknown, ...codes: ErrorCode[]): error is ArchipelagoError {
   return error instanceof ArchipelagoError && codes.includes(error.code);
 }

@@ -4,6 +4,7 @@
  */
 
 import { setMaxListeners } from 'node:events';
+import type { NoncurrentVersions } from '../../api/text/noncurrent-versions.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { type BandwidthOptions, limitBandwidth } from './bandwidth.ts';
 import { DirectoryTarget } from './directory-target.ts';
@@ -54,6 +55,8 @@ export interface Transport {
   remove(key: string): Promise<void>;
   /** Returns true once a removal has left an older version, whose space stays in use. */
   retainsRemovedFiles(): boolean;
+  /** Returns null unless this is a versioned bucket that may keep removed files for ever. */
+  noncurrentVersions?(): Promise<NoncurrentVersions | null>;
   /** Yields the files below a directory, in any order. `namePrefix` has no slash. */
   list(directory: string, namePrefix?: string): AsyncIterable<FileEntry>;
   /** Makes the writes and removals of all processes in one directory durable. */
@@ -109,6 +112,7 @@ export function forwardTo(transport: Transport): Transport {
     write: (...request) => transport.write(...request),
     remove: (key) => transport.remove(key),
     retainsRemovedFiles: () => transport.retainsRemovedFiles(),
+    noncurrentVersions: async () => (await transport.noncurrentVersions?.()) ?? null,
     list: (...request) => transport.list(...request),
     sync: (directory) => transport.sync(directory),
   };

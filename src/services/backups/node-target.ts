@@ -3,6 +3,7 @@ import { AdminClient } from '../../api/client/client.ts';
 import type { ClusterContext } from '../../backup/context.ts';
 import { parseKey } from '../../backup/crypto/key-file.ts';
 import { prepareForBackup } from '../../backup/identity.ts';
+import { noncurrentVersionWarnings } from '../../backup/noncurrent-versions.ts';
 import { ownStoreWarnings } from '../../backup/own-store.ts';
 import { INCOMPLETE, randomId } from '../../backup/target/format.ts';
 import { type Target, withTarget } from '../../backup/target/target.ts';
@@ -57,7 +58,10 @@ export async function prepareNodeTarget(
   await rememberSlots(call, target);
   const { master, defects, keyWarnings } = target.identity;
   if (master !== null) await new Keyring(call.node.keysDirectory).add(master);
-  const warnings = call.target.id === undefined ? await ownStoreWarnings(context) : [];
+  const warnings =
+    call.target.id === undefined
+      ? [...(await ownStoreWarnings(context)), ...(await noncurrentVersionWarnings(target))]
+      : [];
   return { id, isEncrypted: target.isEncrypted, warnings: [...defects, ...keyWarnings, ...warnings] };
 }
 

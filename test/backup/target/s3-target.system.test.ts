@@ -62,6 +62,7 @@ it.each<[string, (response: ServerResponse) => unknown]>([
   ['a reverse proxy without a route', (response) => response.writeHead(404).end('404 page not found')],
   ['HTTP 503', refuse(503, 'SlowDown')],
   ['HTTP 429', (response) => response.writeHead(429).end('later')],
+  ["Wasabi's rate limit", refuse(400, 'RequestRateLimitExceeded')],
   ['RequestTimeout', refuse(400, 'RequestTimeout')],
   ['a reset', (response) => response.socket!.resetAndDestroy()],
   ['a stall', () => undefined],
@@ -166,6 +167,67 @@ it.each([
   const error = await against((_, response) => refuse(status, name)(response), read).catch((thrown) => thrown);
   expect(error).toMatchObject({ code });
   expect(inspect(error)).not.toContain('hush');
+});
+
+const write = (target: Transport) => target.write('key', Buffer.of(1));
+
+it.each([
+  ['no-space', 403, 'AccessDenied', 'Forbidden: Bucket size quota is reached, maximum total size of objects: 20'],
+  ['no-space', 403, 'AccessDenied', 'Forbidden: Object quota is reached, maximum objects for this bucket: 9'],
+  ['no-space', 403, 'AccessDenied', 'Cannot upload files, storage cap exceeded. See the Caps &amp; Alerts page.'],
+  ['no-space', 400, 'XMinioAdminBucketQuotaExceeded', ''],
+  ['no-space', 500, 'XMinioStorageFull', ''],
+  ['no-space', 503, 'ServiceUnavailable', 'IO error: No space left on device (os error 28)'],
+  ['no-space', 507, '', ''],
+  ['unavailable', 403, 'AccessDenied', 'Transaction cap exceeded, see the Caps &amp; Alerts page.'],
+  ['unavailable', 429, 'QuotaExceeded', ''],
+  ['unavailable', 500, 'InternalError', 'We encountered an internal error, please try again.'],
+  ['forbidden', 403, 'AccessDenied', 'No s3:PutObject on arn:aws:s3:::storage/quota-exceeded is allowed'],
+])('reports %s for an upload that gets HTTP %d %s: %s', async (code, status, name, message) => {
+  const body = `<Error><Code>${name}</Code><Message>${message} hush</Message></Error>`;
+  const error = await against((_, response) => response.writeHead(status).end(body), write).catch((thrown) => thrown);
+  expect(error).toMatchObject({ code });
+  expect(inspect(error)).not.toContain('hush');
+});
+
+it('takes a download cap neither for a full bucket nor for a lost file', async () => {
+  const message = 'Cannot download file, download bandwidth or transaction (Class B) cap exceeded.';
+  const capped: RequestListener = (_, response) =>
+    response.writeHead(403).end(`<Error><Code>AccessDenied</Code><Message>${message}</Message></Error>`);
+  await expect(against(capped, read)).rejects.toMatchObject({
+    code: 'unavailable',
+    hint: expect.stringContaining('raise the cap'),
+  });
+});
+
+it.each([
+  ['no-space', 500, 'InternalError', { deletes: true, untilMs: Infinity }],
+  ['no-space', 403, 'AccessDenied', { deletes: true, untilMs: Infinity }],
+  ['unavailable', 500, 'InternalError', { deletes: false, untilMs: Infinity }],
+  ['forbidden', 403, 'AccessDenied', { deletes: false, untilMs: Infinity }],
+  [undefined, 500, 'InternalError', { deletes: true, untilMs: 20_000 }],
+])('reports %s if SeaweedFS refuses uploads with HTTP %d %s, and %j', async (code, status, name, state) => {
+  const clock = skippingClock();
+  const server: RequestListener = ({ method }, response) => {
+    response.setHeader('server', 'SeaweedFS 30GB 4.18');
+    if (clock.nowMs() > state.untilMs || (method === 'DELETE' && state.deletes)) response.end();
+    else refuse(status, name)(response);
+  };
+  expect(await against(server, write, { clock }).catch((error) => error.code)).toBe(code);
+});
+
+it.each([
+  [null, '<VersioningConfiguration/>', 'NoSuchLifecycleConfiguration'],
+  ['kept', '<V><Status>Enabled</Status></V>', 'NoSuchLifecycleConfiguration'],
+  ['unknown', '<V><Status>Enabled</Status></V>', 'AccessDenied'],
+  ['unknown', null, 'AccessDenied'],
+])('reports noncurrent versions as %s for %s and %s', async (state, versioning, lifecycle) => {
+  const server: RequestListener = ({ method, url }, response) => {
+    if (method === 'DELETE') response.writeHead(204, versioning ? {} : { 'x-amz-delete-marker': 'true' }).end();
+    else if (url!.includes('versioning') && versioning) response.end(versioning);
+    else refuse(lifecycle === 'AccessDenied' ? 403 : 404, lifecycle)(response);
+  };
+  expect(await against(server, (target) => target.remove('key').then(target.noncurrentVersions))).toBe(state);
 });
 
 it('stops waiting for a stalled download when it is aborted', async () => {

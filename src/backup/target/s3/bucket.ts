@@ -1,27 +1,33 @@
 /** The client of one bucket. It makes single attempts, and classifies their errors. */
 import { S3 } from '@aws-sdk/client-s3';
 import { ArchipelagoError, type Timer } from '../../../base/index.ts';
-import { ArchivedError, fullTarget } from '../errors.ts';
+import { ArchivedError, FullBucketError } from '../errors.ts';
+import { INCOMPLETE, randomId } from '../format.ts';
 import type { S3Location } from '../location.ts';
 import { TransientError } from '../retries.ts';
 import type { TransportOptions } from '../transport.ts';
 import { ConnectionPool, loadCaBundle } from './connections.ts';
 import { DirectReads } from './direct-reads.ts';
+import { limitOf } from './limits.ts';
 import { CredentialRenewal } from './renewal.ts';
+import { SeaweedFsQuota } from './seaweedfs.ts';
 import { resolveSettings, type S3Settings } from './settings.ts';
 
 /** How long requests may continue after an abort, so that the operation can remove its markers. */
 const ABORT_GRACE_MS = 2000;
 /** The errors with a status of 4xx that a bad link or a busy server causes. */
-const TRANSIENT_NAMES = /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted|SlowDown)/;
+const TRANSIENT_NAMES = /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted)/;
 /** The errors of expired and withdrawn credentials. */
 const EXPIRED_NAMES = /Token|InvalidAccessKeyId|SignatureDoesNotMatch/;
 /** The SDK's names for a response without an error code, such as that to HEAD. */
 const UNNAMED = /^(Unknown(Error)?|Error|NotFound|\d+)$/;
 const TLS_CODES = /CERT|UNABLE_TO_|INVALID_CA|ERR_SSL|ERR_TLS|^EPROTO$/;
 
+export type Verb = 'examining' | 'listing' | 'listing the versions of' | 'reading' | 'removing' | 'writing';
+
 export type SdkError = NodeJS.ErrnoException & {
   readonly $metadata?: { httpStatusCode?: number; requestId?: string; clockSkewCorrected?: boolean };
+  readonly $response?: { headers: Record<string, string | undefined> };
   /** Of a proxy that refuses a tunnel. */
   readonly statusCode?: number;
 };
@@ -33,6 +39,7 @@ export class Bucket {
   readonly endpoint: string;
   readonly connections: ConnectionPool;
   readonly directReads: DirectReads;
+  readonly seaweedFsQuota: SeaweedFsQuota;
   private readonly s3: S3;
   private readonly options: TransportOptions;
   /** Null unless the credentials come from a file. */
@@ -61,6 +68,9 @@ export class Bucket {
     this.s3 = createClient(settings, connections, this.renewal);
     this.connections = connections;
     this.directReads = new DirectReads(this.s3, connections, options.clock);
+    this.seaweedFsQuota = new SeaweedFsQuota(options.clock, () =>
+      this.s3.deleteObject(this.addressOf(`${INCOMPLETE}/${randomId()}`)),
+    );
     this.options = options;
     options.signal?.addEventListener('abort', this.closeSoon);
   }
@@ -69,7 +79,7 @@ export class Bucket {
     return { Bucket: this.location.bucket, Key: this.location.prefix + key };
   }
 
-  async attempt<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+  async attempt<Result>(verb: Verb, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
     const generation = this.renewal?.generation ?? 0;
     try {
       const result = await call(this.s3);
@@ -80,7 +90,7 @@ export class Bucket {
       if (error instanceof ArchipelagoError) throw error;
       const what = `${verb} ${this.name}/${key}`;
       if ((error as SdkError).name === 'InvalidObjectState') throw new ArchivedError(what);
-      const failure = this.explain(error as SdkError, what);
+      const failure = this.explain(error as SdkError, what, verb === 'writing');
       const isRepeated = failure.code === 'forbidden' && (await this.expectsRenewal(error as SdkError, generation));
       throw isRepeated ? new TransientError('busy', failure.message, { hint: 'renew the S3 credentials' }) : failure;
     }
@@ -106,7 +116,7 @@ export class Bucket {
   };
 
   /** Leaves out the error's own message, in which a server or a credential helper may repeat a key or a token. */
-  private explain(error: SdkError, what: string): ArchipelagoError {
+  private explain(error: SdkError, what: string, isUpload: boolean): ArchipelagoError {
     const { name, code, $metadata } = error;
     const { proxy } = this.connections;
     const server = proxy === null ? this.endpoint : `${this.endpoint} through the proxy ${proxy}`;
@@ -130,15 +140,30 @@ export class Bucket {
         hint: "check the server's certificate; for a private CA, set NODE_EXTRA_CA_CERTS, AWS_CA_BUNDLE or ca_bundle",
       });
     }
-    if (status === 507 || /Quota|StorageFull/.test(name)) return fullTarget(this, undefined);
+    const limit = limitOf({ status, name, message: error.message }, isUpload);
+    if (limit === 'space') return new FullBucketError(this);
     const reason = UNNAMED.test(name) ? '' : ` (${name})`;
     const message = `${what}: ${server} responded with HTTP ${status}${reason}`;
+    if (limit === 'usage')
+      return new ArchipelagoError(
+        'unavailable',
+        `${message}, because the account has reached a download or request cap`,
+        {
+          hint: 'raise the cap at the storage service, or wait until it is reset',
+        },
+      );
     // A proxy responds in the place of a server that it cannot reach. A reverse proxy may drop its route.
     const isFromProxy = status === 404 ? $metadata?.requestId === undefined : status >= 500 && proxy !== null;
     if (isFromProxy && reason === '') return new TransientError('unreachable', message, { hint });
     // MinIO reports an object that fails its checksum as SlowDownRead.
     if (status === 500 || name === 'SlowDownRead') return new TransientError('fault', message);
-    if (status > 501 || status === 408 || status === 429 || TRANSIENT_NAMES.test(name) || $metadata?.clockSkewCorrected)
+    if (
+      status > 501 ||
+      status === 408 ||
+      limit === 'rate' ||
+      TRANSIENT_NAMES.test(name) ||
+      $metadata?.clockSkewCorrected
+    )
       return new TransientError('busy', message);
     // `io-error` would count as damage.
     return new ArchipelagoError('forbidden', message, {

@@ -1,12 +1,16 @@
-/** A backup target in an S3 bucket. It uses only GET, HEAD, PUT, DELETE and listings, which every S3 server has. */
+/** A backup target in an S3 bucket. It needs only GET, HEAD, PUT, DELETE and listings, which every S3 server has. */
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { finished } from 'node:stream';
 import type { S3 } from '@aws-sdk/client-s3';
+import type { NoncurrentVersions } from '../../../api/text/noncurrent-versions.ts';
 import { ArchipelagoError, countGarbage } from '../../../base/index.ts';
+import { FullBucketError } from '../errors.ts';
+import { CHUNKS } from '../format.ts';
 import type { Retrier } from '../retries.ts';
 import type { FileEntry, FileStatus, Transport, Upload } from '../transport.ts';
-import type { Bucket, SdkError } from './bucket.ts';
+import type { Bucket, SdkError, Verb } from './bucket.ts';
+import { expiresNoncurrentVersions } from './lifecycle.ts';
 
 /** A larger limit only bounds the memory for a whole file. */
 const MAX_RANGE_BYTES = 1024 ** 2;
@@ -60,10 +64,16 @@ export class S3Target implements Transport {
 
   async write(key: string, content: Uint8Array, substitute?: () => Upload): Promise<void> {
     let attempts = 0;
-    await this.change('writing', key, (s3) => {
+    const quota = this.bucket.seaweedFsQuota;
+    await this.change('writing', key, async (s3) => {
       const [name, Body] = attempts++ > 0 && substitute ? substitute() : [key, content];
-      return s3.putObject({ ...this.bucket.addressOf(name), Body, ContentMD5: hash('md5', Body, 'base64') });
+      try {
+        await s3.putObject({ ...this.bucket.addressOf(name), Body, ContentMD5: hash('md5', Body, 'base64') });
+      } catch (error) {
+        throw (await quota.isReached(error as SdkError)) ? new FullBucketError(this) : error;
+      }
     });
+    quota.recordUpload(content.length);
   }
 
   async remove(key: string): Promise<void> {
@@ -74,6 +84,23 @@ export class S3Target implements Transport {
 
   retainsRemovedFiles(): boolean {
     return this.hasLeftVersions;
+  }
+
+  /** Makes single attempts, because a server without these requests may respond with any error. */
+  async noncurrentVersions(): Promise<NoncurrentVersions | null> {
+    const { Bucket, Key: prefix } = this.bucket.addressOf(`${CHUNKS}/`);
+    const examine = <Result>(call: (s3: S3) => Promise<Result>) =>
+      this.bucket.attempt('examining', '', call).catch(() => undefined);
+    // If the key may not read the configuration, a delete marker still proves the versioning.
+    if (!this.hasLeftVersions && !(await examine((s3) => s3.getBucketVersioning({ Bucket })))?.Status) return null;
+    const rules = await examine((s3) =>
+      s3.getBucketLifecycleConfiguration({ Bucket }).then(
+        ({ Rules = [] }) => Rules,
+        (error: Error) => (error.name === 'NoSuchLifecycleConfiguration' ? [] : undefined),
+      ),
+    );
+    if (rules === undefined) return 'unknown';
+    return expiresNoncurrentVersions(rules, prefix) ? null : 'kept';
   }
 
   async *list(directory: string, namePrefix = ''): AsyncIterable<FileEntry> {
@@ -93,11 +120,11 @@ export class S3Target implements Transport {
     }
   }
 
-  protected request<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+  protected request<Result>(verb: Verb, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
     return this.retrier.run(() => this.bucket.attempt(verb, key, call));
   }
 
-  private change<Result>(verb: string, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
+  private change<Result>(verb: Verb, key: string, call: (s3: S3) => Promise<Result>): Promise<Result> {
     const attempt = () => this.bucket.attempt(verb, key, call);
     return this.retrier.change(key, attempt, (...request) => this.download(...request));
   }

@@ -1,0 +1,44 @@
+/**
+ * Recognizes a full SeaweedFS, whose responses name no cause. It makes a bucket over its quota read-only, and then
+ * refuses uploads with `InternalError` or `AccessDenied`, depending on its version. Deletions still succeed, which
+ * distinguishes that state from an outage, and from a key without write access.
+ */
+import type { Clock } from '../../../base/index.ts';
+import type { SdkError } from './bucket.ts';
+
+/** A restarting volume server causes `InternalError` too. */
+const PERSISTENT_MS = 30_000;
+
+export class SeaweedFsQuota {
+  private readonly clock: Clock;
+  private readonly deleteMissingFile: () => Promise<unknown>;
+  /** The internal errors since the last upload of data. */
+  private failures: { readonly firstMs: number; readonly lastMs: number } | null = null;
+
+  constructor(clock: Clock, deleteMissingFile: () => Promise<unknown>) {
+    this.clock = clock;
+    this.deleteMissingFile = deleteMissingFile;
+  }
+
+  /** An empty file needs no volume, so it succeeds even if all volumes are full. */
+  recordUpload(bytes: number): void {
+    if (bytes > 0) this.failures = null;
+  }
+
+  /** Receives the error of each upload. */
+  async isReached({ name, $response }: SdkError): Promise<boolean> {
+    if (!$response?.headers['server']?.startsWith('SeaweedFS')) return false;
+    if (name !== 'AccessDenied' && !(name === 'InternalError' && this.recordFailure())) return false;
+    const [deletion] = await Promise.allSettled([this.deleteMissingFile()]);
+    return deletion.status === 'fulfilled';
+  }
+
+  /** Returns true if the failures are persistent. */
+  private recordFailure(): boolean {
+    const { failures } = this;
+    const lastMs = this.clock.nowMs();
+    const firstMs = failures !== null && lastMs - failures.lastMs < PERSISTENT_MS ? failures.firstMs : lastMs;
+    this.failures = { firstMs, lastMs };
+    return lastMs - firstMs >= PERSISTENT_MS;
+  }
+}
