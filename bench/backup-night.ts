@@ -24,7 +24,7 @@ import type { BenchResult } from './main.ts';
 import { useServer } from './support/backup/setup.ts';
 import { measureChunks, measureIndex, measureMetadata } from './support/backup/unit-costs.ts';
 import { figure, note } from './support/figures.ts';
-import { peakRssMib } from './support/memory.ts';
+import { peakUnlessEnded } from './support/memory.ts';
 import { withNbd } from './support/nbd.ts';
 import { inDirectory, withCluster } from './support/processes.ts';
 
@@ -153,15 +153,6 @@ async function measureRun({ cluster, link, api, results }: Site, name: string, t
     figure(`${title}: peak RSS of a daemon`, Math.max(...daemons.map(peakUnlessEnded)), null, 'MiB', null),
   );
   return { seconds, phases, lastRun: view.lastRun! };
-}
-
-function peakUnlessEnded(pid: number): number {
-  try {
-    return peakRssMib(pid);
-  } catch {
-    // An earlier sample has the peak of a process that has ended.
-    return 0;
-  }
 }
 
 async function calculateNight(runs: { upload: number; volume: number }, results: BenchResult[]): Promise<void> {

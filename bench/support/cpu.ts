@@ -8,9 +8,9 @@ export function cpuSeconds(pid: number): number {
   return readSeconds(pid, 11);
 }
 
-/** Like `cpuSeconds`, for the children of this process that have exited. */
-export function exitedChildrenCpuSeconds(): number {
-  return readSeconds(process.pid, 13);
+/** Like `cpuSeconds`, for the children of a process that have exited. */
+export function exitedChildrenCpuSeconds(pid = process.pid): number {
+  return readSeconds(pid, 13);
 }
 
 /** Adds the user time in a field, counted from the process state, and the system time in the next field. */

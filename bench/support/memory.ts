@@ -12,6 +12,16 @@ export function peakRssMib(pid: number): number {
   return Number(/^VmHWM:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) / 1024;
 }
 
+/** Like `peakRssMib`, but returns 0 for a process that has ended. */
+export function peakUnlessEnded(pid: number): number {
+  try {
+    return peakRssMib(pid);
+  } catch {
+    // An earlier sample has the peak of a process that has ended.
+    return 0;
+  }
+}
+
 export function resetPeakRss(pid: number): void {
   writeFileSync(`/proc/${pid}/clear_refs`, '5');
 }

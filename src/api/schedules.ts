@@ -8,6 +8,9 @@ export const MAX_PARALLEL = 256;
 export const MAX_DAYS = 3650;
 /** Keeps the damage of a target within the size of a registry command. */
 export const MAX_DAMAGED_VOLUMES = 10;
+/** The same for the groups that a run has omitted, and for the names of each. */
+export const MAX_BUSY_GROUPS = 10;
+export const MAX_BUSY_NAMES = 4;
 const MAX_LABELS = 8;
 const olderNodeHint = 'update the node';
 
@@ -76,6 +79,21 @@ const backupDamage = (z: Zod) =>
     damagedVolumes: z.array(volumeName(z)).max(MAX_DAMAGED_VOLUMES),
   });
 
+export type BusyGroups = Infer<typeof busyGroups>;
+const busyGroups = (z: Zod) =>
+  z.object({
+    volumes: z.number().describe('the volumes of all these groups'),
+    groups: z
+      .array(
+        z.object({
+          label: z.string().nullable().describe('KEY=VALUE; null for a single volume'),
+          volumes: z.array(z.string()).describe(`the first ${MAX_BUSY_NAMES}: new ones, and then the largest`),
+          since: timestamp(z).nullable().describe('the start of its backup; null if that waits for other slow ones'),
+        }),
+      )
+      .describe(`the first ${MAX_BUSY_GROUPS}`),
+  });
+
 export type ScheduleView = Infer<typeof scheduleView>;
 const scheduleView = (z: Zod) =>
   z.object({
@@ -96,21 +114,26 @@ const scheduleView = (z: Zod) =>
     nextRunAt: timestamp(z).describe('for a paused schedule, the next run if it were resumed now'),
     repeatAt: timestamp(z).nullish().describe('when the last run is repeated for what has failed'),
     runningSince: timestamp(z).nullable(),
-    lastSuccessAt: timestamp(z).nullable().describe('the end of the last run without an error'),
+    lastSuccessAt: timestamp(z).nullable().describe('the end of the last run that was `ok`'),
     overdue: z.boolean().describe('two runs have been due since the last success'),
     pruningSuspended: z.boolean().describe('true from a recovery until an update sets the retention'),
+    unfinishedSweep: z
+      .object({ startedAt: timestamp(z), errors: z.array(errorBody(z)) })
+      .exactOptional()
+      .describe('a verification and prune that has outlasted its run, until one succeeds; since 0.7.0'),
     lastRun: z
       .object({
         id: z.string().optional().describe('only for backups: as in `backup runs` and `standby promote --run`'),
         startedAt: timestamp(z),
         finishedAt: timestamp(z),
-        ok: z.boolean(),
+        ok: z.boolean().describe('the run had no error, and has omitted no group'),
         succeeded: z.number().describe('the volumes that got their snapshot or backup'),
         failed: z.number().describe('the volumes that did not'),
         pruned: z.number(),
         failures: z
           .array(z.object({ volume: z.string().nullable(), error: errorBody(z) }))
           .describe('the first 10 errors; `volume` is null for an error of the whole run'),
+        busy: busyGroups(z).optional().describe('the groups that an automatic run has omitted as slow; since 0.7.0'),
         verification: z
           .object({
             cursor: z.number().describe('the position in the current pass over all chunks, from 0 to 1'),

@@ -187,6 +187,8 @@ export const FEATURES = {
   knownPromotions: 7,
   /** A standby merges the mostly overwritten block objects of its replicas. */
   replicaMerges: 7,
+  /** The slow groups and the sweeps of a backup schedule continue beside its later runs. */
+  backgroundBackups: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

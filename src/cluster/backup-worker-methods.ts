@@ -18,6 +18,8 @@ export interface TaskFailure {
 export interface Survey {
   /** The standbys of this schedule that were promoted. A worker of version 0.5.0 reports none. */
   readonly promotions?: readonly { readonly id: string; readonly clusterId: string }[];
+  /** Set if a standby has pinned a run of this schedule. It is checked only for a schedule that is not frequent. */
+  readonly isFollowed?: boolean;
   /** The key of the target's location, as the worker's node spells it. */
   readonly targetKey: string;
   readonly backupIds: readonly string[];
@@ -54,7 +56,7 @@ export interface BackupTasks {
     input: { ids: readonly VolumeId[]; targetKey: string; trustsBase?: boolean };
     output: readonly (ErrorBody | null)[];
   };
-  finishCatalog: { input: { targetKey: string }; output: readonly TaskFailure[] };
+  finishCatalog: { input: { targetKey: string; busyIds?: readonly string[] }; output: readonly TaskFailure[] };
   /** Verifies a share of the chunks, and applies the retention. */
   maintain: { input: { share: Share | null; sweep?: Sweep | undefined }; output: Maintenance };
   /** Applies the retention also to the covered volumes that have no backup of this run. */

@@ -48,6 +48,7 @@ const RUNS = [
   'rados --only clone',
   'raft --only ours --turns 1 --seconds 1',
   'scale --machines 20 --disks 60 --seconds 1',
+  'schedule-runs --runs 10',
   'site --records 1000',
   'snapshots --snapshots 500',
   'standby --volumes 2 --minutes 0 --seconds 10',

@@ -419,7 +419,9 @@ const TYPES: [Command['type'], number][] = [
   ['resumeSchedule', 1],
   ['removeSchedule', 2],
   ['beginRun', 8],
+  ['beginAutomaticRun', 2],
   ['finishRun', 4],
+  ['recordSweep', 1],
   ['beginScrub', 2],
   ['recordScrub', 2],
   ['finishScrub', 1],
@@ -747,6 +749,9 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'pauseSchedule':
     case 'removeSchedule':
       return { type, scheduleId: RUN.scheduleId };
+    case 'recordSweep':
+      return { type, run: RUN, targetId: 't', errors: [], pruned: 1, verification: null };
+    case 'beginAutomaticRun':
     case 'beginRun':
       return { type, run: RUN, after: NOON };
     case 'finishRun':

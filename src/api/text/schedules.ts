@@ -1,5 +1,5 @@
 /** Descriptions of schedules, for the CLI, the dashboard and errors. The browser loads this file. */
-import type { ScheduleForecast, ScheduleView } from '../schedules.ts';
+import type { BusyGroups, ScheduleForecast, ScheduleView } from '../schedules.ts';
 import { DAY_MS } from './quantities.ts';
 
 type KeepRules = Partial<Pick<ScheduleView, (typeof KEEP_RULES)[number]>>;
@@ -82,11 +82,17 @@ function exactDuration(durationMs: number): string {
   return parts.join(' ');
 }
 
+/** Returns `big`, or `vm=db (db-data, db-log)`. */
+export function describeBusyGroup({ label, volumes }: BusyGroups['groups'][number]): string {
+  return label === null ? volumes.join(', ') : `${label} (${volumes.join(', ')})`;
+}
+
 export function stateOf({ all, paused, runningSince, lastRun, overdue, pruningSuspended, supersededBy }: ScheduleView) {
   if (supersededBy) return 'superseded';
   if (paused) return 'paused';
   if (runningSince !== null) return 'running';
-  if (lastRun?.ok === false) return 'failed';
+  if (lastRun?.failures.length) return 'failed';
+  if (lastRun?.busy) return 'slow group';
   if (overdue) return 'overdue';
   if (lastRun?.verification?.damagedBackups) return 'damaged';
   if (pruningSuspended) return 'not pruning';

@@ -12,7 +12,7 @@ import { FOLLOWED, MANIFESTS } from '../target/format.ts';
 import { Pruner } from './pruner.ts';
 
 export interface RemovalOptions {
-  /** Keeps the backups that are being restored, and removes the others. */
+  /** Keeps the backups that are being restored, ignores those that are already removed, and removes the others. */
   readonly skipsInUse?: boolean;
   /** Spares the chunks of recently interrupted backups. By default, a removal does, and a mere prune does not. */
   readonly keepsInterrupted?: boolean;
@@ -48,6 +48,7 @@ export async function removeBackups(
   const report = () => context.onProgress?.({ doneBytes: 0, totalBytes: null });
   const files = await findManifestFiles(target, ids);
   await forEachBounded(ids, PARALLEL_LOOKUPS, async (id) => {
+    if (!files.has(id) && skipsInUse) return;
     if (!files.has(id)) throw noSuchBackup(target, id);
     report();
     await readHeader(target, id).catch((error: unknown) => {
@@ -63,7 +64,7 @@ export async function removeBackups(
   const leaseOf = (id: string) => leases.get(id) ?? leases.get(runOf?.(id) ?? id);
   const inUse = ids.find(leaseOf);
   if (inUse !== undefined && !skipsInUse) throw inUseError(inUse, leaseOf(inUse)!, target.name);
-  const removed = [...new Set(ids)].filter((id) => leaseOf(id) === undefined);
+  const removed = [...new Set(ids)].filter((id) => files.has(id) && leaseOf(id) === undefined);
   signal.throwIfAborted();
   const removeManifests = async (some: readonly string[]) => {
     await forEachBounded(some, PARALLEL_LOOKUPS, (id) => target.remove(`${MANIFESTS}/${id}`).then(report));

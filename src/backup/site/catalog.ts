@@ -25,6 +25,8 @@ const catalogSchema = siteState(z).extend({
   volumes: z.array(volumeDescription(z)),
   /** The volumes and snapshots that existed, but that the run does not cover. */
   otherIds: z.array(z.string()),
+  /** The covered volumes whose backups were too slow for this run. Version 0.6.0 takes them for failed ones. */
+  busyIds: z.array(z.string()).optional(),
   snapshotParts: z.array(backupId(z)),
   /** The last complete backup of the objects, which may be that of an earlier run, and the tenants at its start. */
   objects: z

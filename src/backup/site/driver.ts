@@ -20,8 +20,8 @@ type Failures = Readonly<SiteBackup['failures']>;
 export interface GroupOutcome<Volume> {
   /** Without those that were removed during the run. */
   members: readonly Volume[];
-  /** A group is `pending` until it is stored, or has had its last attempt. */
-  state: 'pending' | 'stored' | 'failed';
+  /** A group is `pending` until it is stored, or has had its last attempt. The run ends without a `busy` one. */
+  state: 'pending' | 'stored' | 'failed' | 'busy';
   /** Those of the last attempt. */
   errors: ReadonlyMap<Volume, ErrorBody>;
 }
@@ -42,7 +42,7 @@ export interface RunExecutor<Volume> {
   readonly groups: readonly GroupOutcome<Volume>[];
   writeCatalog(step: CatalogStep): Promise<Failures>;
   /** Returns the error of each member, or null. */
-  backUp(members: readonly Volume[]): Promise<readonly (ErrorBody | null)[]>;
+  backUp(members: readonly Volume[]): Promise<readonly (ErrorBody | null)[] | 'busy'>;
   /** Returns those that have not been removed. */
   existing(members: readonly Volume[]): readonly Volume[] | Promise<readonly Volume[]>;
   /** Removes the cause of lasting errors, and then yields the groups that get another attempt. */
@@ -89,6 +89,11 @@ async function backUpGroups<Volume>(executor: RunExecutor<Volume>): Promise<void
 async function backUp<Volume>(group: GroupOutcome<Volume>, executor: RunExecutor<Volume>): Promise<void> {
   const { members } = group;
   const errors = members.length === 0 ? [] : await executor.backUp(members);
+  if (errors === 'busy') {
+    group.state = 'busy';
+    group.errors = new Map();
+    return;
+  }
   group.errors = new Map(errors.flatMap((error, place) => (error ? [[members[place]!, error] as const] : [])));
   if (group.errors.size === 0) {
     group.state = 'stored';

@@ -76,7 +76,7 @@ const runRemoved = (id: string) =>
 
 /** Stores the objects and the final catalog. If the objects fail, the catalog keeps those of the previous run. */
 export async function finishRun(
-  request: RunRequest,
+  request: RunRequest & { readonly busyIds?: readonly string[] },
   context: ClusterContext,
 ): Promise<StepResult & { run: RunView; objects: ObjectBackup | null }> {
   const { target } = context;
@@ -91,10 +91,20 @@ export async function finishRun(
     new Set([...earlier.volumes.map(({ id }) => id), ...backedUp]),
   );
   const parts = snapshotPartsOf(now.volumes, heldSnapshotParts(fields.run, earlier, headers));
-  const catalog = { ...now, snapshotParts: Array.from(parts.values(), ({ id }) => id), objects: stored };
   const consistent = backedUpIds(completeGroups(run.manifests.filter(isVolumeBackup)).flat());
+  const lacking = new Set(now.volumes.flatMap(({ id, kind }) => (kind === 'volume' && !consistent.has(id) ? id : [])));
+  const busyIds = request.busyIds?.filter((id) => lacking.has(id)) ?? [];
+  const catalog = {
+    ...now,
+    ...(busyIds.length > 0 && { busyIds }),
+    snapshotParts: Array.from(parts.values(), ({ id }) => id),
+    objects: stored,
+  };
   const summary = {
     ...summarize(request, catalog, run.view.startedAt),
+    // A standby compares this number with that of the backups, so one of a departed volume must not fill a gap.
+    ...(lacking.size > 0 && { volumes: new Set([...lacking, ...backedUp, ...(request.busyIds ?? [])]).size }),
+    ...(busyIds.length > 0 && { busyVolumes: busyIds.length }),
     finishedAt: catalog.at,
     isComplete: failures.length === 0 && catalog.volumes.every(({ id }) => consistent.has(id) || parts.has(id)),
     objects: objects?.objects ?? run.view.objects,

@@ -139,10 +139,13 @@ export const FATES = {
     // The next run notices a promotion again.
     promotions: ['keep', 'ignore', 'omit', same('id', 'clusterId', 'noticedAt', 'isAccepted')],
     runningSince: ['keep', 'ignore', 'omit'],
+    isAutomatic: ['keep', 'ignore', 'omit'],
+    unfinishedSweep: ['keep', 'ignore', 'omit', { ...same('targetId', 'startedAt'), errors: error }],
     lastSuccessAt: ['keep', 'ignore', 'omit'],
     last: ['keep', 'ignore', 'omit', {
       ...same('startedAt', 'finishedAt', 'succeeded', 'failed', 'pruned'),
       failures: { volume: 'same', error },
+      busy: { volumes: 'same', groups: same('label', 'volumes', 'since') },
       bases: same('location', 'targetId', 'key'),
       verification: same('targetId', 'cursor', 'at', 'chunks', 'damagedChunks', 'damagedBackups', 'damagedVolumes'),
     }],

@@ -87,6 +87,15 @@ export const runOutcome = z.strictObject({
       damagedVolumes: z.array(z.string()),
     })
     .exactOptional(),
+  /** Level 7: the volumes that the run has omitted because their backups are slow, and the first of their groups. */
+  busy: z
+    .strictObject({
+      volumes: counter,
+      groups: z.array(
+        z.strictObject({ label: z.string().nullable(), volumes: z.array(z.string()), since: time.nullable() }),
+      ),
+    })
+    .exactOptional(),
 });
 
 export const backupDamage = runOutcome.shape.verification.unwrap().omit({ cursor: true, at: true, chunks: true });
@@ -112,6 +121,12 @@ export const scheduleRecord = z.strictObject({
   resumedAt: time.exactOptional(),
   /** Level 6. One that is not accepted keeps the schedule paused. */
   promotions: z.array(promotionNotice.extend({ isAccepted: z.boolean() })).exactOptional(),
+  /** Level 7: the leader has started the unfinished run by itself, so that run may omit slow groups. */
+  isAutomatic: flag,
+  /** Level 7: a sweep that has outlasted its run, until one succeeds. The errors are those of the last one that ended. */
+  unfinishedSweep: z
+    .strictObject({ targetId: z.string(), startedAt: time, errors: z.array(errorBody) })
+    .exactOptional(),
 });
 
 export type KnownPromotion = Frozen<z.output<typeof knownPromotion>>;

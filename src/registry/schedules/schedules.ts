@@ -7,7 +7,7 @@ import { FEATURES, supports, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
-import { scheduleRun, time, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
+import { counter, errorBody, scheduleRun, time, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
 import { doubtOf } from '../volumes/doubt.ts';
 import { groupSnapshotCommands } from '../volumes/group-snapshots.ts';
@@ -97,36 +97,60 @@ export const scheduleCommands = {
   beginRun: command(
     { run: scheduleRun, after: time },
     scheduleRecord,
-    (state, { run, after }) => {
-      const schedule = scheduleOf(state, run.scheduleId);
-      checkTime(run.startedAt);
-      if (schedule.paused) {
-        const hint = `check its retention, then run \`archipelago schedule resume ${schedule.name}\``;
-        throw refusal('conflict', `the schedule ${quote(schedule.name)} is paused`, hint);
-      }
-      if (schedule.runningSince !== null || latestStartOf(schedule) !== after) {
-        const hint = '`archipelago schedule ls` shows its state';
-        throw refusal('in-use', `another run of the schedule ${quote(schedule.name)} has started`, hint);
-      }
-      return state.putSchedule({ ...schedule, runningSince: run.startedAt });
-    },
+    (state, { run, after }) => state.putSchedule(withRun(state, run, after)),
     FEATURES.schedules,
+  ),
+
+  /** Like `beginRun`, for a backup run that no operator waits for. It may omit slow groups. */
+  beginAutomaticRun: command(
+    { run: scheduleRun, after: time },
+    scheduleRecord,
+    (state, { run, after }) => state.putSchedule({ ...withRun(state, run, after), isAutomatic: true }),
+    FEATURES.backgroundBackups,
   ),
 
   finishRun: command(
     { run: scheduleRun, finishedAt: time, outcome: runOutcome },
     scheduleRecord,
     (state, { run, finishedAt, outcome }) => {
-      const { resumedAt: _, ...schedule } = runningSchedule(state, run);
+      const { resumedAt: _, isAutomatic: _isAutomatic, ...schedule } = runningSchedule(state, run);
       checkTime(finishedAt);
+      // A sweep may have ended during a run that only passes on the verification of its start.
+      const isPassedOn = outcome.verification?.at !== run.startedAt && schedule.verifyDays !== 0;
+      const verification = supports(state.level, 'backgroundBackups') && isPassedOn && schedule.last?.verification;
       return state.putSchedule({
         ...schedule,
         runningSince: null,
-        last: { startedAt: run.startedAt, finishedAt, ...outcome },
-        lastSuccessAt: outcome.failures.length === 0 ? finishedAt : schedule.lastSuccessAt,
+        last: { startedAt: run.startedAt, finishedAt, ...outcome, ...(verification && { verification }) },
+        lastSuccessAt: outcome.failures.length === 0 && !outcome.busy ? finishedAt : schedule.lastSuccessAt,
       });
     },
     FEATURES.schedules,
+  ),
+
+  /** Records a sweep that continues after its run, or its end. `errors` is null once it has succeeded. */
+  recordSweep: command(
+    {
+      run: scheduleRun,
+      targetId: z.string(),
+      errors: z.array(errorBody).nullable(),
+      pruned: counter,
+      verification: runOutcome.shape.verification.unwrap().nullable(),
+    },
+    scheduleRecord,
+    (state, { run: { scheduleId, startedAt }, targetId, errors, pruned, verification }) => {
+      const schedule = scheduleOf(state, scheduleId);
+      checkTime(startedAt);
+      if (schedule.target?.id !== targetId) return schedule;
+      const { unfinishedSweep: _, last, ...rest } = schedule;
+      const total = last?.startedAt === startedAt && Math.min(last.pruned + pruned, Number.MAX_SAFE_INTEGER);
+      return state.putSchedule({
+        ...rest,
+        last: last && { ...last, ...(total && { pruned: total }), ...(verification && { verification }) },
+        ...(errors && { unfinishedSweep: { targetId, startedAt, errors } }),
+      });
+    },
+    FEATURES.backgroundBackups,
   ),
 
   /** Amends the verification of the last run. It has no effect if that was of another target. */
@@ -236,6 +260,20 @@ export function snapshotsOfSchedule(snapshots: readonly VolumeRecord[], schedule
     (record) =>
       record.scheduled?.scheduleId === scheduleId && record.scheduled.name === record.name && doubtOf(record) === null,
   );
+}
+
+function withRun(state: State, run: ScheduleRun, after: string): Schedule {
+  const schedule = scheduleOf(state, run.scheduleId);
+  checkTime(run.startedAt);
+  if (schedule.paused) {
+    const hint = `check its retention, then run \`archipelago schedule resume ${schedule.name}\``;
+    throw refusal('conflict', `the schedule ${quote(schedule.name)} is paused`, hint);
+  }
+  if (schedule.runningSince !== null || latestStartOf(schedule) !== after) {
+    const hint = '`archipelago schedule ls` shows its state';
+    throw refusal('in-use', `another run of the schedule ${quote(schedule.name)} has started`, hint);
+  }
+  return { ...schedule, runningSince: run.startedAt };
 }
 
 function isPrunable(state: State, schedule: Schedule, id: VolumeId): boolean {

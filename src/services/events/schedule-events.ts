@@ -22,13 +22,15 @@ export const SCHEDULE_EVENTS = {
   resumeSchedule: scheduleEvent('schedule.resumed', 'was resumed'),
   removeSchedule: scheduleEvent('schedule.removed', 'was removed'),
   beginRun: scheduleEvent('schedule.started', 'started a run'),
+  beginAutomaticRun: scheduleEvent('schedule.started', 'started a run'),
   finishRun({ value: { name, target }, command: { outcome } }) {
-    const { succeeded, failed, pruned, failures } = outcome;
+    const { succeeded, failed, pruned, failures, busy } = outcome;
     const details = { schedule: name, succeeded, failed, pruned };
     const [first] = failures;
     if (first === undefined) {
       const created = plural(succeeded, target === null ? 'snapshot' : 'backup');
-      const message = `Schedule ${name} created ${created} and pruned ${pruned}`;
+      const omitted = busy ? `; it omitted ${plural(busy.volumes, 'volume')} with a slow backup` : '';
+      const message = `Schedule ${name} created ${created} and pruned ${pruned}${omitted}`;
       return { type: 'schedule.finished', message, details, isRoutine: true };
     }
     const extent = failed === 0 ? '' : ` for ${failed} of ${plural(succeeded + failed, 'volume')}`;
@@ -36,6 +38,7 @@ export const SCHEDULE_EVENTS = {
     return { type: 'schedule.failed', message: `Schedule ${name} failed${extent}: ${cause}`, details };
   },
   recordBackupDamage: null,
+  recordSweep: null,
   scheduledSnapshot({ value: snapshot, command }, { registry }) {
     const source = registry.byId(command.id)!;
     const message = `Snapshot ${snapshot.name} was taken of ${source.name}`;

@@ -62,6 +62,12 @@ export function nextMatchMs(timing: Timing, afterMs: number): number {
   return matchMs;
 }
 
+/** Returns the time between the next two matches. */
+export function intervalMs(timing: Timing, afterMs: number): number {
+  const nextMs = nextMatchMs(timing, afterMs);
+  return nextMatchMs(timing, nextMs) - nextMs;
+}
+
 /**
  * Returns when the next run is due, or Infinity during a pause. After an outage that time has passed, and one run
  * replaces all missed ones.

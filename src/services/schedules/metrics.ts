@@ -28,6 +28,12 @@ export function scheduleMetrics(schedules: readonly Schedule[]): MetricFamily[] 
       samples(({ last }) => Number(last!.failures.length > 0), withRuns),
     ),
     clusterGauge(
+      'schedule_last_run_busy_volumes',
+      'By schedule: volumes that the last run has omitted, because the backup of their group is slow.' +
+        ' Absent before the first run, and while it is superseded.',
+      samples(({ last }) => last!.busy?.volumes ?? 0, withRuns),
+    ),
+    clusterGauge(
       'schedule_last_run_volumes',
       'By schedule: volumes that got their snapshot or backup in the last run. Absent before the first run,' +
         ' while it is superseded, and after a successful run with --all in a cluster without volumes.',

@@ -9,6 +9,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { latestStartOf, type RunOutcome, type Schedule } from '../../registry/index.ts';
 import { nextMatchMs } from './cron.ts';
+import type { StartCommand } from './run.ts';
 
 /** The delay is the time since the start of the run, within these limits, so it doubles with each repeat. */
 const DELAY_MS = { least: 30_000, most: 3_600_000 };
@@ -40,13 +41,17 @@ export function repeatMs(schedule: Schedule): number {
 }
 
 /** Reopens the last run, which the leader then continues. */
-export async function repeatRun(cluster: ClusterAccess, schedule: Schedule): Promise<Schedule> {
+export async function repeatRun(
+  cluster: ClusterAccess,
+  schedule: Schedule,
+  type: StartCommand = 'beginRun',
+): Promise<Schedule> {
   const { scheduleId, name, last } = schedule;
   if (last === null || last.failures.length === 0 || hasLapsed(schedule))
     throw new ArchipelagoError('conflict', `the schedule '${name}' has no failed run in the current period`, {
       hint: `start a new run with \`archipelago schedule run ${name}\``,
     });
-  return cluster.propose({ type: 'beginRun', run: { scheduleId, startedAt: last.startedAt }, after: last.startedAt });
+  return cluster.propose({ type, run: { scheduleId, startedAt: last.startedAt }, after: last.startedAt });
 }
 
 /** Returns true if the period of the last run has ended during a pause. A repeat would give new data that old date. */

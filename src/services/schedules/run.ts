@@ -2,7 +2,15 @@
 import type { JobControl } from '../../api/jobs/job.ts';
 import { retentionFlags } from '../../api/text/schedules.ts';
 import { isTransient, RETRY } from '../../backup/site/driver.ts';
-import { ArchipelagoError, abbreviate, forEachBounded, type Log, nextTurn, retryUntil } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type ErrorBody,
+  forEachBounded,
+  type Log,
+  nextTurn,
+  retryUntil,
+} from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   latestStartOf,
@@ -17,13 +25,19 @@ import { pruningAwaitsRestore } from './incomplete-restore.ts';
 /** Leaves link credit for other requests. */
 const PARALLEL_VOLUMES = 2;
 /** These limits keep the outcome within the size of a registry command. The log has every failure. */
-const MAX_FAILURES = 10;
+export const MAX_FAILURES = 10;
 const MAX_ERROR_CHARACTERS = 400;
 
+export type StartCommand = 'beginRun' | 'beginAutomaticRun';
+
 /** Records the start of a run, which the leader then performs. */
-export function beginRun(cluster: ClusterAccess, schedule: Schedule): Promise<Schedule> {
+export function beginRun(
+  cluster: ClusterAccess,
+  schedule: Schedule,
+  type: StartCommand = 'beginRun',
+): Promise<Schedule> {
   const run = { scheduleId: schedule.scheduleId, startedAt: nextStartOf(schedule, cluster.clock.wallMs()) };
-  return cluster.propose({ type: 'beginRun', run, after: latestStartOf(schedule) });
+  return cluster.propose({ type, run, after: latestStartOf(schedule) });
 }
 
 /** Returns the current settings. Throws if the run has ended, which a deposed leader may not have noticed. */
@@ -43,6 +57,8 @@ export const targetChanged = () =>
     hint: 'the run continues as a new job',
   });
 
+export const scheduleRemoved = () => new ArchipelagoError('cancelled', 'the schedule was removed');
+
 export class ScheduledRun {
   readonly cluster: ClusterAccess;
   readonly schedule: Schedule;
@@ -52,6 +68,8 @@ export class ScheduledRun {
   /** The earlier outcome of this run, if it is being repeated. */
   readonly repeated: RunOutcome | null;
   readonly job: JobControl;
+  /** Resolves when this leader has recorded the outcome, or has given up. */
+  readonly ended = Promise.withResolvers<void>();
   /** Set while the run waits for its backup target. */
   outage: { readonly error: string; readonly sinceMs: number } | null = null;
   private readonly log: Log;
@@ -70,6 +88,11 @@ export class ScheduledRun {
     this.signal = job.signal;
     this.job = job;
     this.log = log;
+  }
+
+  /** The record as it is now. */
+  get current(): Schedule {
+    return this.cluster.registry.schedules.get(this.id.scheduleId) ?? this.schedule;
   }
 
   /** Null ends the outage. */
@@ -128,16 +151,20 @@ export class ScheduledRun {
   recordFailure(volume: string | null, cause: unknown): void {
     const { code, message, hint } = ArchipelagoError.from(cause, 'running the schedule');
     this.log.warn({ schedule: this.schedule.name, volume, code, error: message, hint }, 'a scheduled run has an error');
-    const shorten = (text: string) => abbreviate(text, MAX_ERROR_CHARACTERS);
     const { failures } = this.outcome;
     // An error of the whole run, such as its cancellation, decides whether the run is repeated.
     if (failures.length === MAX_FAILURES && volume !== null) return;
-    const error = { code, message: shorten(message), hint: hint && shorten(hint) };
+    const error = shortenError({ code, message, hint });
     this.outcome.failures = [...failures.slice(0, MAX_FAILURES - 1), { volume, error }];
   }
 }
 
-function pruningSuspendedError(schedule: Schedule): ArchipelagoError {
+export function shortenError({ code, message, hint }: ErrorBody): ErrorBody {
+  const shorten = (text: string) => abbreviate(text, MAX_ERROR_CHARACTERS);
+  return { code, message: shorten(message), hint: hint && shorten(hint) };
+}
+
+export function pruningSuspendedError(schedule: Schedule): ArchipelagoError {
   if (schedule.target !== null && !schedule.pruningSuspended) return pruningAwaitsRestore();
   const command = `archipelago schedule update ${schedule.name} ${retentionFlags(schedule)}`;
   return new ArchipelagoError(

@@ -1,9 +1,11 @@
 /** Schedules as the admin API shows them. */
 
 import type { ScheduleView } from '../../api/admin.ts';
+import type { BusyGroups } from '../../api/schedules.ts';
 import { scheduledRunId } from '../../backup/history/timeline.ts';
 import type { Registry, Schedule } from '../../registry/index.ts';
 import { openPromotionsOf } from '../../registry/index.ts';
+import { unfinishedSweepOf } from './backups/sweeps.ts';
 import { dueMs, nextMatchMs, overdueMs } from './cron.ts';
 import { repeatMs } from './repeat.ts';
 
@@ -15,6 +17,7 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
   const { scheduleId, name, labels, cron, target, createdAt, runningSince, lastSuccessAt, paused = false } = schedule;
   const repeatAtMs = repeatMs(schedule);
   const promotion = openPromotionsOf(schedule).at(-1);
+  const sweep = unfinishedSweepOf(schedule);
   return {
     id: scheduleId,
     name,
@@ -44,15 +47,22 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
     lastSuccessAt,
     overdue: wallMs > overdueMs(schedule),
     pruningSuspended: schedule.pruningSuspended === true,
+    ...(sweep && { unfinishedSweep: { startedAt: sweep.startedAt, errors: [...sweep.errors] } }),
     lastRun: lastRunView(schedule),
   };
 }
 
 function lastRunView({ scheduleId, name, last, target }: Schedule): ScheduleView['lastRun'] {
   if (last === null) return null;
-  const { verification, failures, bases: _bases, ...counts } = last;
+  const { verification, failures, bases: _bases, busy, ...counts } = last;
   const id = target && scheduledRunId({ id: scheduleId, name, run: last.startedAt });
-  const view = { ...(id && { id }), ...counts, ok: failures.length === 0, failures: [...failures] };
+  const view = {
+    ...(id && { id }),
+    ...counts,
+    ok: failures.length === 0 && !busy,
+    failures: [...failures],
+    ...(busy && { busy: structuredClone(busy) as BusyGroups }),
+  };
   // The findings about a replaced target do not apply to the new one.
   if (verification === undefined || verification.targetId !== target?.id) return view;
   const { targetId: _, damagedVolumes, ...progress } = verification;

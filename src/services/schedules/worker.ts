@@ -1,17 +1,18 @@
 /** Starts the runs that are due, and performs those that the registry records. Only the Raft leader does this. */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, type Log, pause, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Log, pause, supports, type Timer } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { JobTable } from '../../gateway/admin/job-table.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { RegistryChange, RunOutcome, Schedule } from '../../registry/index.ts';
+import { Background } from './backups/background.ts';
 import { runBackups } from './backups/run.ts';
 import { dueMs } from './cron.ts';
 import { supersededError } from './promotions.ts';
 import { repeatMs, repeatRun } from './repeat.ts';
-import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, targetChanged } from './run.ts';
+import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, scheduleRemoved, targetChanged } from './run.ts';
 import { runSnapshots } from './snapshot-run.ts';
 
 /** The wall clock may be set, so due times are computed again at this interval. */
@@ -39,6 +40,8 @@ export class ScheduleWorker implements LeaderWorker {
   private readonly jobs = new Map<string, { readonly job: Job<unknown>; readonly schedule: Schedule }>();
   private readonly timers = new Map<string, Timer>();
   private readonly runs = new Set<ScheduledRun>();
+  /** By schedule id, with the record whose target the work belongs to. */
+  private readonly backgrounds = new Map<string, { readonly background: Background; readonly schedule: Schedule }>();
 
   constructor(options: ScheduleWorkerOptions) {
     this.options = options;
@@ -64,7 +67,8 @@ export class ScheduleWorker implements LeaderWorker {
 
   private planAll(): void {
     const { schedules } = this.options.cluster.registry;
-    for (const id of new Set([...schedules.keys(), ...this.jobs.keys(), ...this.timers.keys()])) this.plan(id);
+    const maps = [schedules, this.jobs, this.timers, this.backgrounds];
+    for (const id of new Set(maps.flatMap((map) => [...map.keys()]))) this.plan(id);
   }
 
   private plan(id: string): void {
@@ -73,6 +77,7 @@ export class ScheduleWorker implements LeaderWorker {
     const schedule = cluster.registry.schedules.get(id);
     this.timers.get(id)?.cancel();
     this.timers.delete(id);
+    this.reviewBackground(id, schedule);
     if (schedule === undefined || !this.tenure?.isActive) {
       this.jobs.get(id)?.job.cancel(schedule === undefined ? scheduleRemoved() : leadershipLost());
       return;
@@ -85,7 +90,10 @@ export class ScheduleWorker implements LeaderWorker {
       return;
     }
     if (schedule.runningSince !== null) {
-      const job = this.start(schedule, (control) => this.perform(schedule, control));
+      const job = this.start(schedule, (control) => {
+        const run = new ScheduledRun(cluster, schedule, control, this.options.log);
+        return this.perform(run).finally(run.ended.resolve);
+      });
       jobs.add(job, { caller: null, role: schedule.target === null ? 'operator' : 'admin' });
       return;
     }
@@ -94,7 +102,26 @@ export class ScheduleWorker implements LeaderWorker {
     const delayMs = Math.min(nextRunMs, repeatMs(schedule)) - wallMs;
     const replan = () => this.plan(id);
     if (delayMs > 0) this.timers.set(id, clock.setTimer(Math.min(delayMs, PLAN_MS), replan));
-    else this.start(schedule, () => (nextRunMs <= wallMs ? beginRun : repeatRun)(cluster, schedule));
+    else {
+      const mayOmit = schedule.target !== null && supports(cluster.registry.level, 'backgroundBackups');
+      const begin = nextRunMs <= wallMs ? beginRun : repeatRun;
+      this.start(schedule, () => begin(cluster, schedule, mayOmit ? 'beginAutomaticRun' : 'beginRun'));
+    }
+  }
+
+  /** Stops the background work for the same reasons as a run. */
+  private reviewBackground(id: string, schedule: Schedule | undefined): void {
+    const entry = this.backgrounds.get(id);
+    if (entry === undefined) return;
+    if (this.tenure?.isActive && schedule && !schedule.paused && hasSameTarget(schedule, entry.schedule)) return;
+    entry.background.stop();
+    this.backgrounds.delete(id);
+  }
+
+  private backgroundOf(schedule: Schedule): Background {
+    const entry = this.backgrounds.get(schedule.scheduleId) ?? { background: new Background(), schedule };
+    this.backgrounds.set(schedule.scheduleId, entry);
+    return entry.background;
   }
 
   private start(schedule: Schedule, work: (job: JobControl) => Promise<unknown>): Job<unknown> {
@@ -120,17 +147,18 @@ export class ScheduleWorker implements LeaderWorker {
     return job;
   }
 
-  private async perform(schedule: Schedule, job: JobControl): Promise<RunOutcome> {
-    const { cluster, log } = this.options;
+  private async perform(run: ScheduledRun): Promise<RunOutcome> {
+    const { cluster, schedule, job } = run;
     const { tenure } = this;
-    const run = new ScheduledRun(cluster, schedule, job, log);
     const { target } = schedule;
     await currentSchedule(cluster, run.id);
     this.runs.add(run);
     try {
       tenure?.admitRun();
       if (isPausedBackup(schedule)) throw schedulePaused(schedule);
-      await (target === null ? runSnapshots(run) : runBackups(run, this.options.raft().status().term));
+      job.signal.throwIfAborted();
+      if (target === null) await runSnapshots(run);
+      else await runBackups(run, this.backgroundOf(schedule), this.options.raft().status().term);
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
       if (job.signal.aborted && job.signal.reason.code !== 'cancelled') throw job.signal.reason;
@@ -160,8 +188,6 @@ const isPausedBackup = ({ paused, target }: Schedule) => paused && target !== nu
 
 const schedulePaused = (schedule: Schedule) =>
   supersededError(schedule, 'cancelled') ?? new ArchipelagoError('cancelled', 'the schedule was paused');
-
-const scheduleRemoved = () => new ArchipelagoError('cancelled', 'the schedule was removed');
 
 const leadershipLost = () =>
   new ArchipelagoError('unavailable', 'the node of this job is no longer the leader', {

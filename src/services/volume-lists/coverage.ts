@@ -70,10 +70,18 @@ export class Coverage {
       const view = { name: schedule.name, kind: schedule.target === null ? 'snapshot' : 'backup' } as const;
       if (schedule.paused || this.registry.awaitsAdoption) return { ...view, state: 'paused' };
       if (this.hasFailed(schedule, volume)) return { ...view, state: 'failed' };
+      if (this.isLeftBehind(schedule, volume)) return { ...view, state: 'overdue' };
       // For this volume the last run was a success, even if it failed for others.
       entry.isOverdue ??= this.wallMs > overdueMs({ ...schedule, lastSuccessAt: schedule.last?.finishedAt ?? null });
       return { ...view, state: entry.isOverdue ? 'overdue' : 'active' };
     });
+  }
+
+  /** Returns true if the runs have omitted the volume's slow group for so long that two were due. */
+  private isLeftBehind(schedule: Schedule, volume: VolumeRecord): boolean {
+    if (schedule.last?.busy === undefined) return false;
+    const lastSuccessAt = this.lastBackupOf(volume)?.snapshotAt ?? volume.createdAt;
+    return lastSuccessAt < schedule.last.startedAt && this.wallMs > overdueMs({ ...schedule, lastSuccessAt });
   }
 
   /** A run records only its first errors, so after any error a volume must have a result from since its start. */

@@ -1,7 +1,7 @@
 /** The health rules for the background work of the leader, and of the owner of the object index. */
 
 import type { ScheduleView } from '../../schedules.ts';
-import { retentionFlags } from '../../text/schedules.ts';
+import { describeBusyGroup, retentionFlags } from '../../text/schedules.ts';
 import type { HealthFacts } from '../facts.ts';
 import {
   affectedOf,
@@ -35,7 +35,7 @@ function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
   // A superseded one has its own finding, and must not be resumed.
   const schedules = all.filter(({ supersededBy }) => supersededBy === undefined);
   const failing = schedules.flatMap(({ id, name, lastRun }) =>
-    lastRun === null || lastRun.ok ? [] : { id, name, lastRun, error: lastRun.failures[0]?.error.message },
+    lastRun?.failures[0] ? { id, name, lastRun, error: lastRun.failures[0].error.message } : [],
   );
   const overdue = schedules.filter(
     (each) => each.overdue && Math.abs(nowMs - Date.parse(each.lastSuccessAt ?? each.createdAt)) > MIN_OVERDUE_MS,
@@ -56,10 +56,18 @@ function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
       hint: repair(failing),
       keys: () => failing.flatMap(({ id, lastRun }) => failureKeys(lastRun).map((key) => `${id}/${key}`)),
     })),
-    problemOf('schedule-overdue', 'schedule', overdue, () => ({
-      message: `${subjectOf('Schedule', overdue, 'is')} overdue: two runs have been due since the last success.`,
-      hint: `${repair(overdue)} If the runs take too long, schedule fewer.`,
-    })),
+    problemOf('schedule-overdue', 'schedule', overdue, () => {
+      const slow = overdue.flatMap(({ lastRun }) => lastRun?.busy?.groups ?? []);
+      const names = slow.map((group) => ({ name: describeBusyGroup(group) }));
+      const cause = slow.length === 0 ? '' : ` The runs continue without the slow backup of ${listOf(names)}.`;
+      const isOnlySlow = overdue.every(({ lastRun }) => lastRun?.busy && lastRun.failures.length === 0);
+      return {
+        message: `${subjectOf('Schedule', overdue, 'is')} overdue: two runs have been due since the last success.${cause}`,
+        hint: isOnlySlow
+          ? 'The other volumes get their backups. `archipelago job ls` shows the progress; more bandwidth shortens it.'
+          : `${repair(overdue)} If a run takes too long, \`archipelago job ls\` shows the volumes that it waits for.`,
+      };
+    }),
     problemOf('schedule-empty', 'schedule', empty, () => ({
       message: `${subjectOf('Schedule', empty, 'has')} found no volume in the last run.`,
       hint: `Label the volumes and run ${command('run', empty)}, or remove the schedule.`,

@@ -2,6 +2,7 @@
 
 import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
 import {
+  describeBusyGroup,
   describeInterval,
   describeRetention,
   describeSpan,
@@ -39,7 +40,9 @@ export function scheduleSheet(view: ScheduleDetails, volumes: readonly string[])
   const { lastRun, runningSince, forecast } = view;
   const more = volumes.length > MAX_NAMED_VOLUMES ? ` and ${volumes.length - MAX_NAMED_VOLUMES} more` : '';
   const suspended = `; nothing is pruned until \`schedule update ${retentionFlags(view)}\``;
-  const outcome = lastRun && `${lastRun.succeeded} created, ${lastRun.failed} failed, ${lastRun.pruned} pruned`;
+  const omitted = lastRun?.busy ? `${lastRun.busy.volumes} omitted, ` : '';
+  const outcome =
+    lastRun && `${lastRun.succeeded} created, ${lastRun.failed} failed, ${omitted}${lastRun.pruned} pruned`;
   return sheetOf({
     name: view.name,
     state: stateOf(view) + (runningSince === null || view.paused ? '' : ` since ${formatTime(runningSince)}`),
@@ -74,6 +77,7 @@ function backupRows(view: ScheduleView) {
       verification &&
       `${formatTime(verification.at)}: ${plural(verification.chunks, 'chunk')} read, ` +
         `${plural(verification.damagedBackups, 'backup')} damaged`,
+    sweep: view.unfinishedSweep && `unfinished since ${formatTime(view.unfinishedSweep.startedAt)}`,
   };
 }
 
@@ -94,8 +98,23 @@ export function forecastText(view: ScheduleDetails, which: 'first' | 'next'): st
   })}`;
 }
 
-/** Returns the paragraphs that explain a failed run, and the damage that a run has found. */
-export const failureReport = (view: ScheduleView): string[] => [...describeErrors(view), ...describeDamage(view)];
+/** Returns the paragraphs that explain a failed or incomplete run, and the damage that a run has found. */
+export const failureReport = (view: ScheduleView): string[] => [
+  ...describeErrors(view),
+  ...describeBusy(view),
+  ...describeDamage(view),
+];
+
+function describeBusy({ name, lastRun }: ScheduleView): string[] {
+  if (lastRun?.busy === undefined) return [];
+  const { volumes, groups } = lastRun.busy;
+  const rows = groups.map((group) => [describeBusyGroup(group), formatTime(group.since ?? 'waiting')]);
+  return [
+    `The last run of '${name}' has omitted ${plural(volumes, 'volume')} with a slow backup. ` +
+      '`archipelago job ls` shows the progress.',
+    table(['SLOW GROUP', 'SINCE'], rows),
+  ];
+}
 
 function describeDamage({ name, lastRun }: ScheduleView): string[] {
   const count = lastRun?.verification?.damagedBackups;
@@ -104,7 +123,7 @@ function describeDamage({ name, lastRun }: ScheduleView): string[] {
 }
 
 function describeErrors({ name, lastRun, repeatAt }: ScheduleView): string[] {
-  if (lastRun === null || lastRun.ok) return [];
+  if (!lastRun?.failures.length) return [];
   const { failed, succeeded, failures } = lastRun;
   const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
   const errors = failures.map(({ volume, error: { message, hint } }) => sheetOf({ volume, error: message, hint }));

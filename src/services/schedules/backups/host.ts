@@ -14,13 +14,13 @@ import type { Handlers } from '../../../rpc/index.ts';
 import { ChangeSignal } from '../../../volume/index.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
 import { awaitsRestore } from '../incomplete-restore.ts';
-import { currentSchedule, hasSameTarget, targetChanged } from '../run.ts';
+import { hasSameTarget, scheduleRemoved, targetChanged } from '../run.ts';
 import { volumesOf } from '../selection.ts';
 import type { RetentionFacts } from './expiry.ts';
 import { BACKUP_WORKER_JOB, type WorkerParent } from './methods.ts';
 
-/** Further workers wait, while other nodes do their work. */
-const MAX_PROCESSES = 4;
+/** The workers of further schedules wait, while other nodes do their work. */
+const MAX_SCHEDULES = 4;
 const POLL_MS = 1000;
 /** How long a worker may go without progress. Each retry counts as progress, so these outlast one request. */
 const STALL_MS = { queued: Infinity, starting: 2 * 60_000, ready: 15 * 60_000 };
@@ -51,7 +51,9 @@ export class BackupWorkerHost {
     }
     const worker = this.workers.get(workerId);
     if (worker === undefined) return { state: 'queued', waiting: null, outcomes: [], error: this.ended().toBody() };
-    return worker.poll(poll, [...this.workers.keys()].indexOf(workerId) < MAX_PROCESSES);
+    // A run must not wait for the workers that earlier runs of its schedule have left in the background.
+    const scheduleIds = new Set(Array.from(this.workers.values(), (each) => each.setup.schedule.scheduleId));
+    return worker.poll(poll, [...scheduleIds].indexOf(worker.setup.schedule.scheduleId) < MAX_SCHEDULES);
   }
 
   async stop(workerId: string): Promise<void> {
@@ -173,13 +175,16 @@ class HostedWorker {
     };
   }
 
-  private async retentionFacts(): Promise<RetentionFacts> {
+  private async retentionFacts(): Promise<RetentionFacts | null> {
     const { cluster, clusterId } = this.options;
     const { registry, clock } = cluster;
     const started = this.setup.schedule;
     const startedAt = latestStartOf(started);
-    const schedule = await currentSchedule(cluster, { scheduleId: started.scheduleId, startedAt });
+    await cluster.barrier();
+    const schedule = registry.schedules.get(started.scheduleId);
+    if (schedule === undefined) throw scheduleRemoved();
     if (!hasSameTarget(schedule, started)) throw targetChanged();
+    if (latestStartOf(schedule) !== startedAt) return null;
     const volumes = registry.sortedRecords().filter(({ kind }) => kind === 'volume');
     const volumeIds = volumes.map(({ id }) => String(id));
     const sourceIds = volumes.flatMap(({ restoredFrom: from }) => (from?.clusterId === clusterId ? from.id : []));

@@ -1,4 +1,5 @@
 /** The process of a backup worker. Its tasks share one connection pool, one rate limit and one chunk index. */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { ChunkIndex } from '../../../backup/chunks/chunk-index.ts';
 import { hasCode } from '../../../backup/target/errors.ts';
 import { ArchipelagoError, CoalescedRuns } from '../../../base/index.ts';
@@ -15,9 +16,11 @@ export const serveBackupWorker = jobServer(BACKUP_WORKER_JOB, async ({ call }, j
   const failed = new AbortController();
   const signal = AbortSignal.any([job.signal, failed.signal]);
   const onProgress = () => job.notifyProgress('progressed', {});
+  const currentTask = new AsyncLocalStorage<BackupTask>();
   const options = {
     ...{ clock: job.clock, signal, isUnattended: true, onThrottled: onProgress },
     bytesPerSecond: () => bytesPerSecond,
+    flow: () => currentTask.getStore(),
     onWaiting: (problem: string | null) => job.notify('waiting', { problem }),
   };
   await withNodeTarget(call, options, async (opened) => {
@@ -32,7 +35,8 @@ export const serveBackupWorker = jobServer(BACKUP_WORKER_JOB, async ({ call }, j
     const ended = Promise.withResolvers<void>();
     const checks = new CoalescedRuns(() => checkTarget(target, call.target));
     const start = (task: BackupTask) => {
-      const work: Promise<unknown> = perform(task, context)
+      const work: Promise<unknown> = currentTask
+        .run(task, () => perform(task, context))
         .then(async (outcome) => {
           signal.throwIfAborted();
           // If this node has lost the target, the worker fails, and the leader gives its tasks to other nodes.

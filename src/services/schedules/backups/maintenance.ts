@@ -38,11 +38,12 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   const errors: unknown[] = !isFull && (await hasDamagedPart(ofRun, damagedIds, context)) ? [damagedPart()] : [];
   if (!isFull) errors.push(...damagedSources(ofRun));
   const facts = await context.retentionFacts();
-  const { schedule } = facts;
-  const expired = await findExpired(timeline, { damagedIds, isFull }, facts, context);
-  const ids = schedule.pruningSuspended || schedule.paused ? [] : expired;
+  const expired = facts === null ? [] : await findExpired(timeline, { damagedIds, isFull }, facts, context);
+  const { pruningSuspended, paused } = facts?.schedule ?? {};
+  const ids = pruningSuspended || paused ? [] : expired;
+  // Without facts, later runs have removed the expired manifests, and left their chunks to this sweep.
   const removal =
-    ids.length === 0 && !isFull && sweep !== 'due'
+    ids.length === 0 && !isFull && sweep !== 'due' && facts !== null
       ? undefined
       : await removeWithParts(ids, context, {
           skipsInUse: true,
@@ -60,7 +61,7 @@ export async function maintain(request: MaintenanceRequest, context: WorkerConte
   return {
     pruned: headers.filter(({ id, part }) => part === undefined && removed.has(id)).length,
     freedBytes: removal?.freedBytes ?? 0,
-    isSuspended: schedule.pruningSuspended === true && expired.length > 0,
+    isSuspended: pruningSuspended === true && expired.length > 0,
     restorable: ofRun.filter((each) => isVolumeBackup(each) && intactIds.has(each.id)).map(({ volumeId }) => volumeId),
     verification: verified && { chunks: verified.chunks, ...summarizeDamage(remaining, headers) },
     errors: errors.map((error) => explainFailure(error, context.call).toBody()),

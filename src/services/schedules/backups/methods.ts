@@ -12,7 +12,7 @@ interface WorkerCall extends TargetCall, WorkerSetup {
 
 export interface WorkerContext extends ClusterContext {
   readonly call: WorkerCall;
-  retentionFacts(): Promise<RetentionFacts>;
+  retentionFacts(): Promise<RetentionFacts | null>;
 }
 
 interface Assignment {
@@ -26,8 +26,8 @@ const WORKER_PARENT = {
   finished: jobMethod<TaskOutcome>(),
   progressed: jobMethod<None>(),
   waiting: jobMethod<{ problem: string | null }>(),
-  /** Fails if the run has ended, or if its target has changed. */
-  retentionFacts: jobMethod<None, RetentionFacts>(),
+  /** Returns null once a later run has started, which applies the retention. Fails if the target has changed. */
+  retentionFacts: jobMethod<None, RetentionFacts | null>(),
 };
 
 export type WorkerParent = typeof WORKER_PARENT;

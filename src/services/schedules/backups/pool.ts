@@ -24,6 +24,25 @@ const MAX_ATTEMPTS = 3;
 const ASSEMBLY_MS = 5000;
 const IDLE_POLL_MS = 1000;
 const RETRY_MS = 250;
+/** A task is not detached before this time, because starting the workers of another run takes seconds too. */
+export const PATIENCE_MS = 5000;
+
+/** Takes the place of a task's output if its run continues without it. */
+export class Detached<Output> {
+  /** Null if the task had not started, and was withdrawn. */
+  readonly result: Promise<Output> | null;
+  readonly elapsedMs: number;
+
+  constructor(result: Promise<Output> | null, elapsedMs: number) {
+    this.result = result;
+    this.elapsedMs = elapsedMs;
+  }
+}
+
+type DetachableKind = 'backUp' | 'maintain';
+type Result<Kind extends TaskKind> =
+  | BackupTasks[Kind]['output']
+  | (Kind extends DetachableKind ? Detached<BackupTasks[Kind]['output']> : never);
 
 interface PoolOptions {
   readonly cluster: Pick<ClusterAccess, 'node' | 'clock' | 'log' | 'registry' | 'atNode'>;
@@ -32,14 +51,18 @@ interface PoolOptions {
   /** The owner of each volume or group, and estimates of the tasks and of their chunks. */
   readonly work: { readonly owners: readonly (string | null)[]; readonly tasks: number; readonly chunks: number };
   readonly signal: AbortSignal;
+  readonly bandwidthOfWorker: () => number | null;
   /** Called after each report of a worker. */
   readonly onReport: (waiting: string | null) => void;
 }
 
 interface QueuedTask extends Omit<BackupTask, 'number'> {
   readonly owner: string | null;
-  readonly result: PromiseWithResolvers<unknown>;
+  result: PromiseWithResolvers<unknown>;
   attempts: number;
+  assignedMs?: number;
+  /** It counts towards no limit. It gets no second attempt, whose snapshot would be much newer than its run. */
+  isDetached?: true;
   /** The first failure of a backup, whose cause may be the node. */
   failure?: { readonly node: string; readonly outcome: TaskOutcome };
 }
@@ -55,6 +78,8 @@ interface Worker {
 export class WorkerPool {
   /** Set once the pool performs no more tasks. */
   failure: ArchipelagoError | null = null;
+  /** Set once the run has ended. */
+  isReleased = false;
   private readonly options: PoolOptions;
   private readonly workers = new Set<Worker>();
   /** The nodes without a worker, the best first. */
@@ -91,14 +116,51 @@ export class WorkerPool {
       if (this.queues.size === 0) queueMicrotask(() => this.update());
       this.enqueue({ kind, input, owner, result, attempts: 0 });
     }
-    return result.promise as Promise<BackupTasks[Kind]['output']>;
+    return result.promise as Promise<Result<Kind>>;
   }
 
-  /** Keeps a single worker, which frees the memory of the others. No task may be in flight. */
+  /** Returns the number of attached tasks in flight, or 0 unless all are of this kind and have taken this long. */
+  countIfAllSlow(kind: DetachableKind, minMs: number): number {
+    const tasks = [...this.workers].flatMap(attachedTasksOf);
+    const sinceMs = this.options.cluster.clock.nowMs() - minMs;
+    return tasks.every((task) => task.kind === kind && task.assignedMs! <= sinceMs) ? tasks.length : 0;
+  }
+
+  /** Resolves all tasks with `Detached`. Those in flight continue, and the others are withdrawn. */
+  detach(): void {
+    const nowMs = this.options.cluster.clock.nowMs();
+    for (const task of [...this.workers].flatMap(attachedTasksOf)) {
+      const { resolve } = task.result;
+      task.result = Promise.withResolvers();
+      task.isDetached = true;
+      resolve(new Detached(task.result.promise, nowMs - task.assignedMs!));
+    }
+    for (const task of this.retries.splice(0)) this.settle(task, task.failure!.outcome, task.failure!.node);
+    for (const { result } of [...this.queues.values()].flat()) result.resolve(new Detached(null, 0));
+    this.queues.clear();
+  }
+
+  get hasDetachedTasks(): boolean {
+    return this.detachedTasks().length > 0;
+  }
+
+  /** Closes the pool when its detached tasks have ended. Until then, only their workers stay. */
+  async release(): Promise<void> {
+    this.isReleased = true;
+    this.update();
+    await Promise.allSettled(this.detachedTasks().map(({ result }) => result.promise));
+    await this.close();
+  }
+
+  busy(): Worker[] {
+    return [...this.workers].filter(({ tasks }) => tasks.size > 0);
+  }
+
+  /** Keeps a single worker, and those with detached tasks, which frees the memory of the others. */
   shrink(): void {
     const [kept] = this.available();
     this.wanted = 1;
-    for (const worker of [...this.workers].filter((each) => each !== kept)) {
+    for (const worker of [...this.workers].filter((each) => each !== kept && each.tasks.size === 0)) {
       this.stop(worker);
       this.candidates.unshift(worker.node);
     }
@@ -117,6 +179,10 @@ export class WorkerPool {
 
   private update(): void {
     if (this.failure !== null) return;
+    if (this.isReleased) {
+      for (const worker of this.workers) if (worker.tasks.size === 0) this.stop(worker);
+      return;
+    }
     const { node, clock } = this.options.cluster;
     this.recruit();
     const workers = [...this.workers];
@@ -147,7 +213,7 @@ export class WorkerPool {
   private available(): Worker[] {
     const ready = [...this.workers].filter(isReady);
     const preferred = ready.filter(({ node, report }) => !this.isDrained(node) && report!.waiting === null);
-    const rank = (worker: Worker) => 2 * worker.tasks.size - Number(worker === this.surveyor);
+    const rank = (worker: Worker) => 2 * loadOf(worker) - Number(worker === this.surveyor);
     return (preferred.length > 0 ? preferred : ready).sort((a, b) => rank(a) - rank(b));
   }
 
@@ -155,12 +221,12 @@ export class WorkerPool {
     const { queues } = this;
     const { parallel } = this.options.schedule;
     const maxTasks = parallel === undefined ? WORKER_TASKS.usual : WORKER_TASKS.most;
-    let running = [...this.workers].reduce((sum, { tasks }) => sum + tasks.size, 0);
+    let running = [...this.workers].reduce((sum, worker) => sum + loadOf(worker), 0);
     while (this.retries.length > 0 && running < (parallel ?? Infinity)) {
       const { node, outcome } = this.retries[0]!.failure!;
       const worker = this.available().find((each) => each.node !== node);
       const isExpected = [...this.workers].some((each) => each.node !== node && isStarting(each));
-      if (worker === undefined ? isExpected : worker.tasks.size >= maxTasks) break;
+      if (worker === undefined ? isExpected : loadOf(worker) >= maxTasks) break;
       const task = this.retries.shift()!;
       if (worker === undefined) this.settle(task, outcome, node);
       else {
@@ -170,7 +236,7 @@ export class WorkerPool {
     }
     for (; queues.size > 0 && running < (parallel ?? Infinity); running++) {
       const available = this.available();
-      const idlest = available.filter(({ tasks }) => tasks.size < maxTasks && tasks.size === available[0]!.tasks.size);
+      const idlest = available.filter((each) => loadOf(each) < maxTasks && loadOf(each) === loadOf(available[0]!));
       const worker = idlest.find(({ node }) => queues.has(node)) ?? idlest[0];
       if (worker === undefined) return;
       this.assign(this.takeTask(worker, available), worker);
@@ -179,13 +245,14 @@ export class WorkerPool {
 
   private assign(task: QueuedTask, worker: Worker): void {
     if (task.kind === 'survey') this.surveyor = worker;
+    task.assignedMs = this.options.cluster.clock.nowMs();
     worker.tasks.set(++this.lastNumber, task);
     worker.assigned.notify();
   }
 
   /** A node that cannot read the store fails fast, and so takes most volumes. Each gets an attempt on a second node. */
   private settle(task: QueuedTask, outcome: TaskOutcome, node: string): void {
-    if (task.kind === 'backUp' && task.failure === undefined && maySucceedElsewhere(outcome)) {
+    if (task.kind === 'backUp' && task.failure === undefined && !task.isDetached && maySucceedElsewhere(outcome)) {
       this.retries.push({ ...task, failure: { node, outcome } });
       this.wanted = Math.max(this.wanted, 2);
     } else if ('error' in outcome) task.result.reject(ArchipelagoError.fromBody(outcome.error));
@@ -233,14 +300,13 @@ export class WorkerPool {
     }
   }
 
-  private busy(): Worker[] {
-    return [...this.workers].filter(({ tasks }) => tasks.size > 0);
+  private detachedTasks(): QueuedTask[] {
+    return [...this.workers].flatMap(({ tasks }) => [...tasks.values()].filter(({ isDetached }) => isDetached));
   }
 
   private poll(worker: Worker): Promise<WorkerReport> {
-    const { cluster, schedule, term, work } = this.options;
+    const { cluster, schedule, term, work, bandwidthOfWorker } = this.options;
     const { clock, registry } = cluster;
-    const { bytesPerSecond } = schedule;
     const retryOn = () => this.workers.has(worker) && isReady(worker) && registry.node(worker.node)?.alive === true;
     return retryUntil({ clock, timeoutMs: WORKER_LEASE_MS, intervalMs: RETRY_MS, retryOn }, () =>
       cluster.atNode(worker.node, 'pollBackupWorker', {
@@ -248,7 +314,7 @@ export class WorkerPool {
         sequence: ++this.lastSequence,
         setup: worker.report === null ? { schedule, term, expectedChunks: Math.ceil(work.chunks / this.wanted) } : null,
         tasks: Array.from(worker.tasks, ([number, { kind, input }]) => ({ number, kind, input })),
-        bytesPerSecond: bytesPerSecond === undefined ? null : Math.ceil(bytesPerSecond / (this.busy().length || 1)),
+        bytesPerSecond: bandwidthOfWorker(),
       }),
     );
   }
@@ -264,7 +330,7 @@ export class WorkerPool {
     // A node that has not reached the target would only fail again.
     if (isReady(worker) && this.starts.get(node)! < MAX_ATTEMPTS) this.candidates.push(node);
     for (const task of worker.tasks.values()) {
-      if (++task.attempts < MAX_ATTEMPTS) this.enqueue(task);
+      if (++task.attempts < MAX_ATTEMPTS && !task.isDetached) this.enqueue(task);
       else task.result.reject(error);
     }
     this.update();
@@ -287,6 +353,10 @@ export class WorkerPool {
     for (const worker of this.workers) this.stop(worker);
   }
 }
+
+const attachedTasksOf = ({ tasks }: Worker) => [...tasks.values()].filter(({ isDetached }) => !isDetached);
+
+const loadOf = (worker: Worker) => attachedTasksOf(worker).length;
 
 const isReady = ({ report }: Worker) => report?.state === 'ready';
 

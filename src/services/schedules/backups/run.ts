@@ -9,16 +9,20 @@ import {
   type RunExecutor,
 } from '../../../backup/site/driver.ts';
 import { ArchipelagoError, type Clock, type ErrorBody, plural, supports } from '../../../base/index.ts';
-import type { Maintenance, Survey, Sweep } from '../../../cluster/backup-worker-methods.ts';
+import type { Maintenance, Share, Survey, Sweep } from '../../../cluster/backup-worker-methods.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
+import { nextMatchMs } from '../cron.ts';
 import { noticePromotions, supersededError } from '../promotions.ts';
 import { hasOnlyVolumeErrors, ranOutOfSpace } from '../repeat.ts';
 import type { ScheduledRun } from '../run.ts';
 import { groupsOf, refuseOversized, volumesOf } from '../selection.ts';
+import type { Background } from './background.ts';
 import { backupSnapshotsOf, reconcileBases } from './bases.ts';
-import { WorkerPool } from './pool.ts';
+import { detachSweep } from './detached-sweep.ts';
+import { Detached, PATIENCE_MS, WorkerPool } from './pool.ts';
 import { shareOf } from './share.ts';
-import { sweepOf } from './sweeps.ts';
+import { SlowGroups } from './slow-groups.ts';
+import { isFrequent, sweepOf, unfinishedSweepOf, verificationOf } from './sweeps.ts';
 
 const USUAL_CHUNK_BYTES = 1024 ** 2;
 /** The ways to free space. The second sacrifices what interrupted backups have sent. Each phase has both. */
@@ -28,9 +32,14 @@ const REMEDIES = [{ keepsInterrupted: true }, { keepsInterrupted: false }];
 type Group = readonly VolumeRecord[];
 type Outcome = GroupOutcome<VolumeRecord>;
 
-export async function runBackups(run: ScheduledRun, term: number): Promise<void> {
-  const backups = new BackupRun(run, term);
-  await backups.perform().finally(() => backups.pool.close());
+export async function runBackups(run: ScheduledRun, background: Background, term: number): Promise<void> {
+  const backups = new BackupRun(run, background, term);
+  background.join(backups.pool, run.schedule.bytesPerSecond);
+  try {
+    await backups.perform();
+  } finally {
+    await background.leave(backups.pool);
+  }
 }
 
 class BackupRun implements RunExecutor<VolumeRecord> {
@@ -41,12 +50,17 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   readonly groups: readonly Outcome[];
   readonly pool: WorkerPool;
   private readonly run: ScheduledRun;
+  private readonly background: Background;
+  private readonly slow: SlowGroups;
   private readonly volumes: readonly VolumeRecord[];
   private readonly bases: readonly VolumeRecord[];
   /** By volume, as of its last backup. */
   private readonly mappedBytes: ReadonlyMap<VolumeRecord['originId'], number>;
   private readonly wasFull: boolean;
   private sweep: Sweep | undefined;
+  /** The wall time from which the run does not wait for its sweep. */
+  private sweepDeadlineMs = Infinity;
+  private isFollowed = false;
   /** The volumes that earlier attempts have stored. */
   private surveyed = 0;
   /** For the progress only. */
@@ -54,22 +68,27 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   private phase = 'listing';
   private targetKey = '';
 
-  constructor(run: ScheduledRun, term: number) {
+  constructor(run: ScheduledRun, background: Background, term: number) {
     const { cluster, schedule, signal } = run;
     this.run = run;
+    this.background = background;
     this.clock = cluster.clock;
     this.signal = signal;
     this.wasFull = run.repeated !== null && ranOutOfSpace(run.repeated);
     this.sweep = sweepOf(schedule, cluster.registry.level);
+    if (unfinishedSweepOf(run.current) && !background.isSweeping) this.sweep &&= 'due';
     this.volumes = volumesOf(cluster.registry, schedule);
     this.bases = backupSnapshotsOf(cluster.registry, this.volumes);
     this.mappedBytes = new Map(
       this.bases.map((base) => [base.originId, (base.root?.blocks ?? 0) * base.blockSizeBytes]),
     );
     const groups = groupsOf(this.volumes, schedule.groupBy);
+    this.slow = new SlowGroups(run, background, groups, this.bases);
     // The largest start first, so that none of them is left alone at the end. But in a full target, a large volume
     // must not take the space of many small ones.
-    this.groups = groups.map(pendingGroup).sort((a, b) => (this.wasFull ? 1 : -1) * this.compareSizes(a, b));
+    const sorted = groups.map(pendingGroup).sort((a, b) => (this.wasFull ? 1 : -1) * this.compareSizes(a, b));
+    if (schedule.last?.busy && !this.wasFull) sorted.sort((a, b) => this.slow.compareAges(a.members, b.members));
+    this.groups = sorted;
     // A repeat has few volumes, and needs neither many workers nor a listing of all chunks.
     const part = Math.max(0, 1 - (run.repeated?.succeeded ?? 0) / (this.volumes.length || 1));
     const checkedBytes = this.sweep === 'deferred' ? 0 : part * this.bytesOf(this.volumes);
@@ -77,9 +96,11 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const onReport = (waiting: string | null) => {
       run.recordOutage(waiting);
       this.show();
+      if (!this.pool.isReleased && (this.slow.delayNextRun(this.pool) || this.isSweepLate())) this.pool.detach();
     };
     const work = { owners: groups.map(ownerOf), tasks: Math.ceil(part * groups.length), chunks };
-    this.pool = new WorkerPool({ cluster, schedule, term, work, signal, onReport });
+    const { bandwidthOfWorker } = background;
+    this.pool = new WorkerPool({ cluster, schedule, term, work, signal, bandwidthOfWorker, onReport });
   }
 
   async perform(): Promise<void> {
@@ -89,7 +110,10 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     for (const count of ['succeeded', 'failed', 'pruned'] as const) outcome[count] = repeated?.[count] ?? 0;
     this.show();
     await this.survey();
-    const failures = await driveRun<VolumeRecord>(this).finally(() => this.record(this.groups));
+    const failures = await driveRun<VolumeRecord>(this).finally(() => {
+      this.record(this.groups);
+      this.slow.record();
+    });
     if (failures === null) return;
     for (const { volume, error } of failures) run.recordFailure(volume, ArchipelagoError.fromBody(error));
     await this.maintain();
@@ -139,6 +163,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const current = await noticePromotions(run.cluster, run.schedule, marks);
     const superseded = supersededError(current, 'cancelled');
     if (superseded !== null) throw superseded;
+    this.isFollowed = survey.isFollowed === true;
     const isFinished = finishedIn(survey);
     for (const group of this.groups) if (isFinished(group.members)) group.state = 'stored';
     this.done = this.surveyed = this.count('stored');
@@ -149,8 +174,10 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   }
 
   async backUp(members: Group) {
-    const { pool, targetKey } = this;
+    const { pool, targetKey, background } = this;
     this.show('backing up');
+    if (this.slow.omits(members, pool)) return this.slow.leaveOut(members);
+    if (background.transferOf(members)) await this.slow.awaitTransfers(members);
     try {
       refuseOversized(members, this.run.schedule.groupBy);
       const input = {
@@ -158,7 +185,14 @@ class BackupRun implements RunExecutor<VolumeRecord> {
         targetKey,
         ...(this.sweep === 'deferred' && { trustsBase: true }),
       };
-      return await pool.perform('backUp', input, ownerOf(this.existing(members)));
+      const output = await pool.perform('backUp', input, ownerOf(this.existing(members)));
+      if (!(output instanceof Detached)) {
+        background.forgetErrors(members);
+        return output;
+      }
+      const since = new Date(this.clock.wallMs() - output.elapsedMs).toISOString();
+      if (output.result !== null) background.addTransfer(members, pool, since, output.result);
+      return this.slow.leaveOut(members);
     } catch (error) {
       // The failure of the whole pool is recorded once.
       if (pool.failure !== null) throw pool.failure;
@@ -223,9 +257,11 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const { run, pool, targetKey } = this;
     if (!supports(run.cluster.registry.level, 'siteBackups')) return [];
     const remedies = [...REMEDIES];
+    const busyIds = this.slow.busyIds();
+    const input = { targetKey, ...(busyIds.length > 0 && { busyIds }) };
     for (;;) {
       this.show(run.schedule.all && step === 'finishCatalog' ? 'backing up objects' : 'writing the catalog');
-      const failures = await pool.perform(step, { targetKey }).catch((error: unknown) => {
+      const failures = await pool.perform(step, input).catch((error: unknown) => {
         if (pool.failure !== null) throw error;
         return [{ volume: null, error: ArchipelagoError.from(error, 'writing the catalog').toBody() }];
       });
@@ -234,23 +270,55 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   }
 
   private async maintain(): Promise<void> {
+    const { run, background } = this;
+    const { outcome, schedule, cluster } = run;
+    const sweep = background.isSweeping ? 'deferred' : this.sweep;
+    const share = sweep === 'deferred' ? this.deferredShare() : shareOf(run.current);
+    this.show(share === null ? 'pruning' : 'verifying and pruning');
+    if (sweep !== 'deferred' && supports(cluster.registry.level, 'backgroundBackups'))
+      this.sweepDeadlineMs = this.hasStandby() ? 0 : nextMatchMs(schedule, Date.parse(run.id.startedAt));
+    // The runs during an unfinished sweep have left their chunks, so it prunes even if nothing has expired.
+    const mode = sweep ?? (unfinishedSweepOf(run.current) && 'due');
+    const result = await this.pool.perform('maintain', { share, ...(mode && { sweep: mode }) });
+    if (result instanceof Detached) await detachSweep(run, background, share, result.result!);
+    else {
+      outcome.pruned += result.pruned;
+      this.failUnrestorable(new Set(result.restorable));
+      this.recordErrors(result);
+      if (sweep !== 'deferred') return this.recordSweep(share, result);
+    }
+    // They stand until a sweep succeeds.
+    for (const error of unfinishedSweepOf(run.current)?.errors ?? [])
+      run.recordFailure(null, ArchipelagoError.fromBody(error));
+  }
+
+  /** A frequent schedule counts, because its standby may not have pinned a run yet. */
+  private hasStandby(): boolean {
+    return this.isFollowed || isFrequent(this.run.schedule);
+  }
+
+  /** Beside a sweep, retention must still not let a backup with known damage displace an intact one. */
+  private deferredShare(): Share | null {
+    const { last, verifyDays } = this.run.current;
+    const mustCheck = last?.verification?.damagedBackups || !this.hasStandby();
+    return this.background.isSweeping && verifyDays !== 0 && mustCheck ? { from: 0, to: 0 } : null;
+  }
+
+  private isSweepLate(): boolean {
+    return this.clock.wallMs() >= this.sweepDeadlineMs && this.pool.countIfAllSlow('maintain', PATIENCE_MS) > 0;
+  }
+
+  private async recordSweep(share: Share | null, result: Maintenance): Promise<void> {
     const { run } = this;
     const { outcome, schedule, cluster } = run;
-    const { sweep } = this;
-    const share = sweep === 'deferred' ? null : shareOf(schedule);
-    this.show(share === null ? 'pruning' : 'verifying and pruning');
-    const result = await this.pool.perform('maintain', { share, ...(sweep && { sweep }) });
-    const { verification } = result;
-    outcome.pruned += result.pruned;
-    this.failUnrestorable(new Set(result.restorable));
-    this.recordErrors(result);
-    if (sweep === 'deferred') return;
-    if (share === null || verification === null) delete outcome.verification;
-    else if (supports(cluster.registry.level, 'scheduleOptions')) {
-      const chunks = (share.from === share.to && outcome.verification?.chunks) || verification.chunks;
-      const position = { targetId: schedule.target!.id, cursor: share.to % 1, at: run.id.startedAt };
-      outcome.verification = { ...position, ...verification, chunks };
-    } else if (verification.damagedBackups > 0) {
+    const verification = verificationOf(run, share, result);
+    if (run.current.unfinishedSweep !== undefined) {
+      const sweep = { run: run.id, targetId: schedule.target!.id, errors: null, pruned: 0, verification: null };
+      await run.retry(() => cluster.propose({ type: 'recordSweep', ...sweep }));
+    }
+    if (verification === null) delete outcome.verification;
+    else if (supports(cluster.registry.level, 'scheduleOptions')) outcome.verification = verification;
+    else if (verification.damagedBackups > 0) {
       const message = `${schedule.target!.location} has ${plural(verification.damagedBackups, 'damaged backup')}`;
       run.recordFailure(null, new ArchipelagoError('corrupt', message, { hint: 'run `archipelago backup verify`' }));
     }

@@ -4,15 +4,17 @@ import { targetKeyOf } from '../../../backup/create/bases.ts';
 import { backUpGroup } from '../../../backup/create/batch.ts';
 import { completeGroups } from '../../../backup/groups.ts';
 import { listHeaders } from '../../../backup/history/list.ts';
+import { runIdOf } from '../../../backup/history/timeline.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
-import { listPromotions, scheduleKeyOf } from '../../../backup/standby-marks.ts';
+import { listPromotions, scheduleKeyOf, sweepPins } from '../../../backup/standby-marks.ts';
 import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
 import { headersOfRun, maintain } from './maintenance.ts';
 import type { WorkerContext } from './methods.ts';
+import { isFrequent } from './sweeps.ts';
 
 type Tasks = {
   [Kind in TaskKind]: (
@@ -54,9 +56,17 @@ async function survey(context: WorkerContext): Promise<Survey> {
   return {
     targetKey: await targetKeyOf(context.target),
     promotions: (await listPromotions(context.target)).filter((mark) => mark.scheduleKey === scheduleKey),
+    isFollowed: !isFrequent(context.call.schedule) && (await isFollowed(backups, context)),
     backupIds: backups.map((backup) => backup.id),
     finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
   };
+}
+
+async function isFollowed(backups: readonly Header[], context: WorkerContext): Promise<boolean> {
+  const own = backups.filter(({ schedule }) => schedule?.id === context.call.schedule.scheduleId);
+  if (own.length === 0) return false;
+  const pins = await sweepPins(context);
+  return own.some((backup) => pins.has(runIdOf(backup)!));
 }
 
 /** A repeat replaces the backups in which the previous attempt has found damage. */

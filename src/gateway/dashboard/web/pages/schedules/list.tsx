@@ -1,7 +1,7 @@
 /** The schedules for snapshots and backups, with the errors of their last runs. */
 import type { ScheduleView } from '../../../../../api/admin.ts';
 import type { StandbyView } from '../../../../../api/standby.ts';
-import { describeRetention, stateOf } from '../../../../../api/text/schedules.ts';
+import { describeBusyGroup, describeRetention, stateOf } from '../../../../../api/text/schedules.ts';
 import { formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
@@ -38,6 +38,7 @@ const STATES: Record<Exclude<ReturnType<typeof stateOf>, 'ok'>, readonly [Tone, 
   paused: ['warning', 'Paused'],
   running: ['info', 'Running'],
   failed: ['danger', 'Failed'],
+  'slow group': ['warning', 'Slow group'],
   overdue: ['warning', 'Overdue'],
   damaged: ['danger', 'Damaged'],
   'not pruning': ['warning', 'Not pruning'],
@@ -104,6 +105,7 @@ export function SchedulesPage() {
         <Loaded resource={schedules}>{table}</Loaded>
       </Card>
       {schedules.data?.map((schedule) => supersededNotice(schedule, standby.data))}
+      {schedules.data?.map(busyNotice)}
       {schedules.data?.map(damageNotice)}
       {schedules.data?.map(failureCard)}
       <StandbyCard standby={standby.data} />
@@ -160,7 +162,7 @@ function actions(schedule: ScheduleView) {
   const canRun = runningSince === null && !paused;
   const repeat = () => api('runSchedule', { name, query: { failed: true } });
   // A node before 0.5.0 omits `paused`, and can neither pause a schedule nor repeat a run.
-  const canRepeat = canRun && paused === false && schedule.lastRun?.ok === false;
+  const canRepeat = canRun && paused === false && Boolean(schedule.lastRun?.failures.length);
   return (
     <Menu
       small
@@ -191,6 +193,17 @@ function supersededNotice({ name, supersededBy }: ScheduleView, standby: Standby
   );
 }
 
+function busyNotice({ name, lastRun, paused }: ScheduleView) {
+  if (lastRun?.busy === undefined || paused) return null;
+  const groups = formatList(lastRun.busy.groups.map(describeBusyGroup));
+  return (
+    <Notice tone="warning">
+      <Name wrap text={`The runs of ${name} continue without the slow backup of ${groups}.`} /> They are incomplete
+      until it has finished.
+    </Notice>
+  );
+}
+
 function damageNotice({ name, lastRun }: ScheduleView) {
   const { damagedBackups = 0, damagedVolumes = [] } = lastRun?.verification ?? {};
   if (damagedBackups === 0) return null;
@@ -205,7 +218,7 @@ function damageNotice({ name, lastRun }: ScheduleView) {
 
 function failureCard({ id, name, lastRun, repeatAt, supersededBy }: ScheduleView) {
   // The run that notices a promotion fails with the text of `supersededNotice`.
-  if (lastRun === null || lastRun.ok || supersededBy !== undefined) return null;
+  if (!lastRun?.failures.length || supersededBy !== undefined) return null;
   const { failed, succeeded, failures } = lastRun;
   const extent = failed === 0 ? '' : ` for ${failed} of ${plural(failed + succeeded, 'volume')}`;
   return (

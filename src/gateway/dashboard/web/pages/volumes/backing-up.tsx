@@ -12,7 +12,7 @@ export async function backUp(volume: VolumeView): Promise<void> {
   const covers = ({ labels }: ScheduleView) =>
     Object.entries(labels).every(([key, value]) => volume.labels[key] === value);
   const targets = [...new Set([...schedules.filter(covers), ...schedules].flatMap(({ target }) => target ?? []))];
-  const failing = schedules.find(({ target, lastRun }) => target === targets[0] && lastRun?.ok === false);
+  const failing = schedules.find(({ target, lastRun }) => target === targets[0] && lastRun?.failures.length);
   const submit = async ({ target = '' }: FormValues) => {
     const job = await startJob('createBackup', { body: { volume: await addressOf(volume), target: target.trim() } });
     showDialog(<JobDetails job={job} />);
