@@ -9,7 +9,7 @@
  */
 import assert from 'node:assert/strict';
 import { randomBytes, randomInt } from 'node:crypto';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -61,15 +61,15 @@ async function measure(cluster: Cluster, link: HttpLink, runs: number, signal: A
     await api('createVolume', { body: { name, size: VOLUME_BYTES, labels: { ...labels, ...group } } });
     await withNbd(cluster.uri(name, 'n1'), (disk) => disk.write(0, randomBytes(VOLUME_BYTES), { fua: true }));
   }
-  const processes = () => groupMembers(cluster.daemon('n1'));
-  const daemons = processes();
-  const total = (read: (pid: number) => number) => daemons.reduce((sum, pid) => sum + read(pid), 0);
+  // The process of the object index starts later than the others.
+  const processes = () => Object.groupBy(groupMembers(cluster.daemon('n1')), kindOf);
+  const total = (read: (pid: number) => number) => processes().daemon!.reduce((sum, pid) => sum + read(pid), 0);
   const settings = { cron: '* * * * * *', keep: 12, groupBy: 'vm', target: 's3://backups' };
   await api('createSchedule', { body: { name: 'mirror', labels, ...settings } });
   const samples: Sample[] = [];
   const startedMs = performance.now();
   for (let previous: string | undefined, workerMib = 0; samples.length < runs; await sleep(100, null, { signal })) {
-    const workers = processes().filter((pid) => !daemons.includes(pid));
+    const { worker: workers = [] } = processes();
     workerMib = Math.max(workerMib, ...workers.map(peakUnlessEnded));
     const [{ lastRun } = { lastRun: null }] = await api('listSchedules');
     if (lastRun === null || lastRun.startedAt === previous) continue;
@@ -87,6 +87,17 @@ async function measure(cluster: Cluster, link: HttpLink, runs: number, signal: A
     await Promise.all(Object.keys(VOLUMES).map((name) => changePages(cluster, name)));
   }
   return samples;
+}
+
+function kindOf(pid: number): 'daemon' | 'worker' | 'other' {
+  try {
+    const command = readFileSync(`/proc/${pid}/cmdline`, 'latin1');
+    if (command.includes('backup-worker')) return 'worker';
+    return /node\/(data|index)\/main|node\.toml/.test(command) ? 'daemon' : 'other';
+  } catch {
+    // The process has ended.
+    return 'other';
+  }
 }
 
 function changePages(cluster: Cluster, name: string): Promise<void> {

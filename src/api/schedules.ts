@@ -115,7 +115,7 @@ const scheduleView = (z: Zod) =>
     repeatAt: timestamp(z).nullish().describe('when the last run is repeated for what has failed'),
     runningSince: timestamp(z).nullable(),
     lastSuccessAt: timestamp(z).nullable().describe('the end of the last run that was `ok`'),
-    overdue: z.boolean().describe('two runs have been due since the last success'),
+    overdue: z.boolean().describe('two runs have been due since the last one without an error'),
     pruningSuspended: z.boolean().describe('true from a recovery until an update sets the retention'),
     unfinishedSweep: z
       .object({ startedAt: timestamp(z), errors: z.array(errorBody(z)) })

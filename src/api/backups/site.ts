@@ -17,6 +17,7 @@ export const runSummary = (z: Zod) =>
     isWholeSite: z.boolean().describe('false for the run of a schedule with labels'),
     isComplete: z.boolean().describe('the run has finished, and has stored everything that it covers'),
     volumes: z.int().min(0).describe('those that the run covers, without snapshots'),
+    busyVolumes: z.int().min(1).optional().describe('those whose backups were too slow for the run; since 0.7.0'),
     snapshots: z.int().min(0),
     accounts: z.int().min(0),
     objects: z.int().min(0).nullable().describe('null unless the run has stored the objects'),

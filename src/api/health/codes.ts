@@ -50,6 +50,7 @@ export const HEALTH_CODES = {
   'promotion-unfinished': code('The promotion is not finished', 'warning'),
   'schedule-failing': code('Schedule failing', 'warning'),
   'schedule-overdue': code('Schedule overdue', 'critical'),
+  'schedule-slow': code('Slow backup', 'warning'),
   'schedule-empty': code('Schedule without volumes', 'warning'),
   'schedule-paused': code('Schedule paused', 'warning'),
   'schedule-not-pruning': code('Schedule not pruning', 'note'),

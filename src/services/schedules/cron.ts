@@ -83,7 +83,9 @@ export function dueMs(schedule: Schedule, wallMs: number): number {
 export function overdueMs(schedule: Schedule): number {
   if (schedule.paused) return Infinity;
   const { resumedAt, lastSuccessAt, createdAt, runningSince, last } = schedule;
-  const sinceMs = Date.parse(resumedAt ?? lastSuccessAt ?? createdAt);
+  // A run that only omits slow groups is on time. Those have their own finding.
+  const servedAt = last?.busy && last.failures.length === 0 ? last.finishedAt : lastSuccessAt;
+  const sinceMs = Date.parse(resumedAt ?? servedAt ?? createdAt);
   // A success that is dated after a later run was recorded with a wrong clock.
   const laterMs = Date.parse(runningSince ?? last?.finishedAt ?? createdAt);
   const isWrong = resumedAt === undefined && (runningSince ?? last) !== null && sinceMs > laterMs + MAX_CLOCK_SKEW_MS;

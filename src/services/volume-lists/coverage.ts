@@ -81,7 +81,9 @@ export class Coverage {
   private isLeftBehind(schedule: Schedule, volume: VolumeRecord): boolean {
     if (schedule.last?.busy === undefined) return false;
     const lastSuccessAt = this.lastBackupOf(volume)?.snapshotAt ?? volume.createdAt;
-    return lastSuccessAt < schedule.last.startedAt && this.wallMs > overdueMs({ ...schedule, lastSuccessAt });
+    return (
+      lastSuccessAt < schedule.last.startedAt && this.wallMs > overdueMs({ ...schedule, last: null, lastSuccessAt })
+    );
   }
 
   /** A run records only its first errors, so after any error a volume must have a result from since its start. */

@@ -95,6 +95,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'promotion-unfinished': { check: 'schedules' },
   'schedule-failing': SCHEDULE,
   'schedule-overdue': SCHEDULE,
+  'schedule-slow': SCHEDULE,
   'schedule-empty': SCHEDULE,
   'schedule-paused': { check: 'schedules', reason: 'Its volumes get no snapshots or backups.' },
   'backup-waiting': SCHEDULE,

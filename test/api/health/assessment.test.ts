@@ -200,6 +200,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ],
   ['critical schedule-overdue', 'nightly', schedule({ overdue: true })],
   ['critical schedule-overdue', 'nightly', schedule({ overdue: true, lastSuccessAt: day(365) })],
+  [
+    'warning schedule-slow',
+    'vm=db (db-log, db-data)',
+    schedule({}, { ok: false, busy: { groups: [{ label: 'vm=db', volumes: ['db-log', 'db-data'] }] } }),
+  ],
   ['warning schedule-empty', 'nightly', schedule({}, { succeeded: 0 })],
   ['warning schedule-paused', 'nightly', schedule({ paused: true })],
   [

@@ -72,6 +72,10 @@ it.for(['this', 'the previous'])('omits a slow group, with a standby of %s versi
     return omitting.size;
   };
   await expect.poll(countOmitting, SOON).toBeGreaterThanOrEqual(3);
+  const finding = async () => (await api('health')).findings.find(({ code }) => code === 'schedule-slow')?.message;
+  await expect.poll(finding, SOON).toContain('vm=db (db-log, db-data)');
+  const unprotected = await api('listVolumes', { query: { without: 'schedule', label: `site=${MIRROR}` } });
+  expect(unprotected.map(({ name }) => name).sort()).toEqual(['db-data', 'db-log']);
   await primary.write('db-data', 0, 4096);
   const run = (await listRuns(context)).runs.findLast(({ finishedAt }) => finishedAt !== null)!;
   expect(run).toMatchObject({ isComplete: false, volumes: 3, backups: 1, busyVolumes: 2 });

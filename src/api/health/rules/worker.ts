@@ -37,9 +37,10 @@ function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
   const failing = schedules.flatMap(({ id, name, lastRun }) =>
     lastRun?.failures[0] ? { id, name, lastRun, error: lastRun.failures[0].error.message } : [],
   );
-  const overdue = schedules.filter(
-    (each) => each.overdue && Math.abs(nowMs - Date.parse(each.lastSuccessAt ?? each.createdAt)) > MIN_OVERDUE_MS,
-  );
+  const overdue = schedules.filter(({ overdue, lastRun, lastSuccessAt, createdAt }) => {
+    const since = lastRun?.busy && lastRun.failures.length === 0 ? lastRun.finishedAt : (lastSuccessAt ?? createdAt);
+    return overdue && Math.abs(nowMs - Date.parse(since)) > MIN_OVERDUE_MS;
+  });
   const empty = schedules.filter(({ all, lastRun }) => !all && lastRun?.ok && lastRun.succeeded === 0);
   const paused = schedules.filter((each) => each.paused);
   const unpruned = schedules.filter(({ pruningSuspended }) => pruningSuspended);
@@ -56,18 +57,11 @@ function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
       hint: repair(failing),
       keys: () => failing.flatMap(({ id, lastRun }) => failureKeys(lastRun).map((key) => `${id}/${key}`)),
     })),
-    problemOf('schedule-overdue', 'schedule', overdue, () => {
-      const slow = overdue.flatMap(({ lastRun }) => lastRun?.busy?.groups ?? []);
-      const names = slow.map((group) => ({ name: describeBusyGroup(group) }));
-      const cause = slow.length === 0 ? '' : ` The runs continue without the slow backup of ${listOf(names)}.`;
-      const isOnlySlow = overdue.every(({ lastRun }) => lastRun?.busy && lastRun.failures.length === 0);
-      return {
-        message: `${subjectOf('Schedule', overdue, 'is')} overdue: two runs have been due since the last success.${cause}`,
-        hint: isOnlySlow
-          ? 'The other volumes get their backups. `archipelago job ls` shows the progress; more bandwidth shortens it.'
-          : `${repair(overdue)} If a run takes too long, \`archipelago job ls\` shows the volumes that it waits for.`,
-      };
-    }),
+    problemOf('schedule-overdue', 'schedule', overdue, () => ({
+      message: `${subjectOf('Schedule', overdue, 'is')} overdue: two runs have been due since the last success.`,
+      hint: `${repair(overdue)} If a run takes too long, \`archipelago job ls\` shows the volumes that it waits for.`,
+    })),
+    checkSlowGroups(schedules),
     problemOf('schedule-empty', 'schedule', empty, () => ({
       message: `${subjectOf('Schedule', empty, 'has')} found no volume in the last run.`,
       hint: `Label the volumes and run ${command('run', empty)}, or remove the schedule.`,
@@ -81,6 +75,18 @@ function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
       hint: `Protect the snapshots that you need, then run ${command('update', unpruned, ` ${retention}`)}.`,
     })),
   ];
+}
+
+function checkSlowGroups(schedules: readonly ScheduleView[]): RuleResults[number] {
+  const slow = schedules.flatMap(({ id, name, paused, lastRun }) =>
+    lastRun?.busy && !paused ? { id, name, groups: lastRun.busy.groups.map(describeBusyGroup) } : [],
+  );
+  const names = listOf(slow.flatMap(({ groups }) => groups.map((name) => ({ name }))));
+  return problemOf('schedule-slow', 'schedule', slow, () => ({
+    message: `${subjectOf('Schedule', slow, 'has')} incomplete runs, which omit the slow backup of ${names}.`,
+    hint: 'The other volumes are not delayed. `archipelago job ls` shows the progress, and more bandwidth shortens it.',
+    keys: () => slow.flatMap(({ id, groups }) => groups.map((group) => `${id}/${group}`)),
+  }));
 }
 
 function checkBackups({ schedules }: HealthFacts): RuleResults[number] {

@@ -1,4 +1,5 @@
 /** Faults of objects, schedules, garbage collection and recovery on a single node. */
+import { randomBytes } from 'node:crypto';
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
@@ -68,7 +69,8 @@ async function createSchedule(cluster: Cluster, name: string, target: string | n
   return {
     addVolume: () => request('createVolume', { body: { name, size: 512, labels } }),
     run: () => runSchedule(request, name),
-    update: (body: { cron?: string; keep?: number }) => request('updateSchedule', { name, body }),
+    update: (body: { cron?: string; keep?: number; bytesPerSecond?: number }) =>
+      request('updateSchedule', { name, body }),
   };
 }
 
@@ -150,6 +152,25 @@ export const WORKER_FAULTS: readonly Fault[] = [
       const { run, addVolume } = await createSchedule(cluster, 'unused');
       await run();
       return () => addVolume().then(run);
+    },
+  },
+  {
+    name: 'a slow backup',
+    findings: { 'schedule-slow': 'warning' },
+    affects: 'throttled',
+    async cause(cluster) {
+      const { addVolume, update } = await createSchedule(cluster, 'throttled', `${cluster.directory}.throttled`);
+      await addVolume();
+      await cluster.json('volume', 'create', 'large', '--size', '8M');
+      const guest = await NbdClient.connect(cluster.uri('large', 'n1'));
+      await guest.write(0, randomBytes(8 << 20));
+      await guest.close();
+      await cluster.json('volume', 'label', 'large', 'schedule=throttled');
+      await update({ cron: '*/10 * * * * *', bytesPerSecond: 64 << 10 });
+      return async () => {
+        await cluster.json('schedule', 'rm', 'throttled');
+        rmSync(`${cluster.directory}.throttled`, { recursive: true, maxRetries: 5 });
+      };
     },
   },
   {

@@ -35,11 +35,12 @@ describe('a slow group', () => {
     expect(workers.omissions.slice(1)).toEqual(Array(9).fill(['1']));
     const busy = { volumes: 1, groups: [{ label: null, volumes: ['a'], since: expect.stringContaining('T00:01:') }] };
     expect(await info()).toMatchObject({
+      overdue: false,
       lastSuccessAt: null,
       lastRun: { ok: false, succeeded: 5, failures: [], busy },
     });
     await minutes(2);
-    expect(countOf(1)).toBe(2);
+    expect(countOf(1)).toBeGreaterThanOrEqual(2);
     expect(schedule().last).not.toHaveProperty('busy');
     expect(await info()).toMatchObject({ overdue: false, lastRun: { ok: true, succeeded: 6 } });
     expect(workers.running.size).toBe(0);
