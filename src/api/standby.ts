@@ -1,5 +1,6 @@
 /** Operations of a standby: a cluster that follows the backups of another one, and can take over its volumes. */
 
+import { bandwidthFields } from './backups/backups.ts';
 import { restoredItem } from './backups/restore-views.ts';
 import { backupId } from './backups/views.ts';
 import { errorBody, queryFlag, timestamp } from './fields.ts';
@@ -11,6 +12,26 @@ const olderNodeHint = 'upgrade it, or select another node with --node NAME';
 
 /** One command clones them. */
 export const MAX_DRILL_VOLUMES = 2000;
+
+export type LateGroupView = Infer<typeof lateGroup>;
+const lateGroup = (z: Zod) =>
+  z.object({
+    name: z.string().describe('LABEL=VALUE, after the account if it has one; or the name of a volume without a group'),
+    volumes: z.array(
+      z.object({
+        name: z.string(),
+        size: z.number().nullable().describe('null before its first backup'),
+        new: z.boolean().describe('it has no replica'),
+      }),
+    ),
+    state: z.enum(['awaiting-backup', 'queued', 'copying', 'failed']),
+    firstCopy: z.boolean().describe('it has a new volume'),
+    lagSeconds: z.number().nullable().describe('the age of its replicas; null if it has none'),
+    doneBytes: z.number(),
+    totalBytes: z.number().describe('the data of its backups; in a first copy, only that of the new volumes'),
+    problem: errorBody(z).nullable().describe('why the last attempt has failed'),
+    retryAt: timestamp(z).nullable(),
+  });
 
 export type StandbySummary = Infer<typeof standbySummary>;
 const standbySummary = (z: Zod) =>
@@ -26,6 +47,19 @@ const standbySummary = (z: Zod) =>
     lagSeconds: z.number().nullable().describe('its age; null before the first run, and after the promotion'),
     lagging: z.boolean().describe('no run was applied, or two later ones are overdue'),
     problem: errorBody(z).nullable().describe('why the last pass over the target has failed, or is waiting'),
+    bytesPerSecond: z.number().nullable().optional().describe('the bandwidth limit'),
+    behind: z
+      .object({
+        groups: z.array(lateGroup(z)).describe('at most 50, first copies first'),
+        moreGroups: z.number().describe('the number of those that are not listed'),
+        otherLagSeconds: z
+          .number()
+          .nullable()
+          .describe('the age of the oldest replica of all groups that are not listed'),
+        othersCurrent: z.boolean().describe('there are such groups, and they do not lag'),
+      })
+      .optional()
+      .describe('absent if no group is behind, after the promotion, and below feature level 7'),
     promotion: z
       .object({
         promotedAt: timestamp(z),
@@ -59,6 +93,7 @@ const promotion = (z: Zod) =>
     dryRun: z.boolean(),
     appliedRun: backupId(z).nullable(),
     volumes: z.array(restoredItem(z).extend({ snapshotAt: timestamp(z) })),
+    omittedVolumes: z.array(z.string()).optional().describe('those of the schedule that have no replica yet'),
     resumedSchedules: z.array(z.string()).describe('in a failback: those that the earlier promotion had paused'),
     warnings: z.array(z.string()),
     ...replacementFields(z),
@@ -80,6 +115,7 @@ export const standbyOperations = {
         target: z.string().min(1).max(4096).describe('a directory, or s3://BUCKET/PREFIX'),
         schedule: z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'it is not a valid schedule name'),
         key: targetKey(z),
+        bytesPerSecond: bandwidthFields(z).shape.bandwidth.nullable().describe('a limit, or null; default: unchanged'),
         cluster: z.string().min(1).max(64).optional().describe('the start of its id, if several have this schedule'),
       }),
     response: standbyView,
@@ -95,6 +131,7 @@ export const standbyOperations = {
     summary: 'Wait until the standby has applied what the target has now, or has found a problem',
     role: 'operator',
     kind: 'job',
+    query: (z) => z.strictObject({ skipFirstCopies: queryFlag(z, 'do not wait for those that take over 10 seconds') }),
     response: standbyView,
   },
   drillStandby: {

@@ -1,11 +1,13 @@
-/** The files by which a standby and its primary learn of each other. They are empty, so a full target takes them. */
+/** The files by which a standby and its primary learn of each other. A full target takes the empty ones. */
 import { EMPTY } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
-import { FOLLOWED, listNames, PROMOTIONS, sha256 } from './target/format.ts';
+import { ArchivedError, hasCode, isUnreadable } from './target/errors.ts';
+import { FOLLOWED, LATEST, listNames, PROMOTIONS, sha256 } from './target/format.ts';
 import type { Target } from './target/target.ts';
 
 /** After a longer outage, a standby may have to fetch all data again. */
 export const PIN_DAYS = 7;
+const MAX_MARK_BYTES = 64;
 const RENEWAL_MS = 3_600_000;
 /** `RUN-STANDBY` */
 const PIN_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})$/;
@@ -49,6 +51,25 @@ export interface PromotionMark {
 
 export const scheduleKeyOf = (clusterId: string, schedule: string) => sha256(`${clusterId}/${schedule}`).slice(0, 16);
 
+/** Lets an idle standby find a new run with one small read. Without the mark, it lists the manifests. */
+export async function markLatestCatalog(target: Target, scheduleKey: string, catalogId: string): Promise<void> {
+  const key = `${LATEST}/${scheduleKey}`;
+  await target.write(key, Buffer.from(catalogId)).catch((error: unknown) => {
+    if (!hasCode(error, 'no-space')) throw error;
+    return target.remove(key);
+  });
+}
+
+/** Returns the id of the catalog that the schedule has written last, or null if there is no readable mark. */
+export async function readLatestCatalog(target: Target, scheduleKey: string): Promise<string | null> {
+  try {
+    return (await target.read(`${LATEST}/${scheduleKey}`, MAX_MARK_BYTES))?.toString() ?? null;
+  } catch (error) {
+    if (isUnreadable(error) || hasCode(error, 'io-error') || error instanceof ArchivedError) return null;
+    throw error;
+  }
+}
+
 const keyOf = ({ scheduleKey, id, clusterId }: PromotionMark) => `${PROMOTIONS}/${scheduleKey}-${id}-${clusterId}`;
 
 export async function listPromotions(target: Target): Promise<PromotionMark[]> {
@@ -62,5 +83,7 @@ export async function listPromotions(target: Target): Promise<PromotionMark[]> {
 export async function recordPromotion(target: Target, mark: PromotionMark, ended: readonly PromotionMark[]) {
   await target.write(keyOf(mark), EMPTY);
   await target.sync(PROMOTIONS);
+  // The other standbys of the schedule then read the target.
+  await target.remove(`${LATEST}/${mark.scheduleKey}`);
   for (const each of ended) await target.remove(keyOf(each));
 }

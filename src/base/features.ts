@@ -189,6 +189,8 @@ export const FEATURES = {
   replicaMerges: 7,
   /** The slow groups and the sweeps of a backup schedule continue beside its later runs. */
   backgroundBackups: 7,
+  /** A standby has a bandwidth limit, records the groups that are behind, and resumes an interrupted first copy. */
+  standbyProgress: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

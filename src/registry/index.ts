@@ -70,8 +70,8 @@ export {
 } from './schedules/records.ts';
 export { checkNewSchedule, snapshotOfRun, snapshotsOfSchedule } from './schedules/schedules.ts';
 export { withSettings } from './schedules/settings.ts';
-export type { AppliedRun, Standby } from './standby/records.ts';
-export { currentReplicas, type ReplicaRecord, replicasOf } from './standby/replicas.ts';
+export type { AppliedRun, Backlog, LateGroup, Standby } from './standby/records.ts';
+export { currentReplicas, partialsOf, type ReplicaRecord, replicasOf } from './standby/replicas.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export {
   isBackupBase,

@@ -110,7 +110,7 @@ const restoredFrom = z.strictObject({ clusterId: z.string(), id: z.string(), bac
 /** Marks a snapshot that has the data of another cluster's backup; see `standby/commands.ts`. */
 export const replica = z.strictObject({
   /** A `promoted` one is the base of its volume's first backup. The leader removes a `retired` one. */
-  state: z.enum(['current', 'promoted', 'retired']),
+  state: z.enum(['current', 'promoted', 'retired', 'partial']),
   /** The followed cluster and schedule, and the volume there. */
   clusterId: z.string(),
   schedule: z.string(),
@@ -135,6 +135,8 @@ export const replica = z.strictObject({
     createdAt: time,
     restoredFrom: restoredFrom.nullable(),
   }),
+  /** A `partial` one has the data of its backup only below this offset. `dataBytes` is the amount of that data. */
+  copied: z.strictObject({ offsetBytes: counter, dataBytes: counter }).optional(),
 });
 
 export type Replica = Frozen<z.output<typeof replica>>;

@@ -11,6 +11,17 @@ export function formatRetention(retentionMs: number): string {
   return `${retentionMs / unitMs}${unit}`;
 }
 
+/** 45 s, 90 min, 5 h 20 min, 2 days 1 h */
+export function formatLag(seconds: number): string {
+  const minutes = Math.round(seconds / 60);
+  const hours = Math.floor(minutes / 60);
+  if (seconds < 120) return `${seconds} s`;
+  if (hours < 2) return `${minutes} min`;
+  const [whole, rest, unit] =
+    hours < 48 ? [`${hours} h`, minutes % 60, 'min'] : [`${Math.floor(hours / 24)} days`, hours % 24, 'h'];
+  return rest === 0 ? whole : `${whole} ${rest} ${unit}`;
+}
+
 /** Drops the fraction of a second from an ISO 8601 time. */
 export function formatTime(time: string): string {
   return time.replace(/\.\d+Z$/, 'Z');

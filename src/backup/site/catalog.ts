@@ -4,11 +4,12 @@ import { accountResets } from '../../api/backups/objects.ts';
 import { siteAccount, siteState } from '../../api/backups/site-state.ts';
 import { backupId } from '../../api/backups/views.ts';
 import { volumeDescription } from '../../api/volumes/descriptions.ts';
-import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
+import { ArchipelagoError, SECTOR_BYTES, supports } from '../../base/index.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import type { TargetContext } from '../context.ts';
 import { BackupWriter } from '../create/writer.ts';
 import { type Header, readManifest } from '../manifest.ts';
+import { markLatestCatalog, scheduleKeyOf } from '../standby-marks.ts';
 import { chunkLength } from '../table.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { parseVersioned, randomId } from '../target/format.ts';
@@ -87,7 +88,10 @@ export async function writeCatalog(
     read: async (offset: number, length: number) => content.subarray(offset, offset + length),
     confirm: () => Promise.resolve(),
   };
-  return new BackupWriter(source, context).run();
+  const written = await new BackupWriter(source, context).run();
+  if (fields.schedule && supports(catalog.level ?? 0, 'standbyProgress'))
+    await markLatestCatalog(context.target, scheduleKeyOf(catalog.clusterId, fields.schedule.name), header.id);
+  return written;
 }
 
 /** Throws `not-found` if the catalog was removed, `corrupt` or `unsupported-version`. */

@@ -18,6 +18,8 @@ export const INTERRUPTED = 'interrupted';
 export const RESTORING = 'restoring';
 /** The runs that standbys need for their next increments. */
 export const FOLLOWED = 'followed';
+/** The id of the last catalog of each schedule. */
+export const LATEST = 'latest';
 /** A marker for each promoted standby. */
 export const PROMOTIONS = 'promotions';
 /** A marker for each manifest whose backup has not made its last check. */

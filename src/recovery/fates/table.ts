@@ -37,6 +37,7 @@ export const FATES = {
       replica: ['keep', 'copy', 'omit', {
         ...same('state', 'clusterId', 'schedule', 'volumeId', 'backup', 'run', 'snapshotId', 'snapshotAt'),
         ...same('content', 'family'),
+        copied: same('offsetBytes', 'dataBytes'),
         // The next run of the followed cluster replaces them.
         settings: {
           ...same('name', 'labels', 'accountId', 'protected', 'createdAt'),
@@ -159,7 +160,16 @@ export const FATES = {
   // If the lost history has promoted it, its volumes are adopted as ordinary ones, and no promotion replaces them.
   standby: ['keep', 'ignore', 'omit', {
     ...same('standbyId', 'schedule', 'clusterId', 'createdAt'),
-    ...same('newestRun', 'isWaiting', 'wantedPass', 'finishedPass'),
+    ...same('newestRun', 'isWaiting', 'wantedPass', 'finishedPass', 'bytesPerSecond'),
+    // The next pass replaces it.
+    backlog: {
+      ...same('moreGroups', 'updatedPass'),
+      groups: {
+        ...same('name', 'state', 'dataAt', 'doneBytes', 'totalBytes', 'retryAt'),
+        volumes: same('name', 'sizeBytes', 'isNew'),
+        problem: error,
+      },
+    },
     target: same('location', 'id', 'encrypted'),
     applied: same('run', 'startedAt', 'appliedAt', 'allowedLagMs'),
     problem: error,

@@ -9,17 +9,38 @@ import { FEATURES, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
-import { counter, errorBody, labels, type Replica, replica, time, volumeId, volumeRecord } from '../records.ts';
+import {
+  counter,
+  errorBody,
+  type Frozen,
+  labels,
+  type Replica,
+  replica,
+  time,
+  volumeId,
+  volumeRecord,
+} from '../records.ts';
 import { applySettings, checkSettings, publication } from '../recovery/restores.ts';
 import { openPromotionsOf } from '../schedules/promotions.ts';
 import type { State } from '../state.ts';
 import { checkVolumeLabels } from '../volumes/labels.ts';
 import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
-import { appliedRun, type Standby, standbyDefinition, standbyRecord } from './records.ts';
-import { currentReplicas, type ReplicaRecord, replicaName, replicasOf } from './replicas.ts';
+import { appliedRun, backlog, type Standby, standbyDefinition, standbyRecord } from './records.ts';
+import { currentReplicas, partialsOf, type ReplicaRecord, replicaName, replicasOf } from './replicas.ts';
 
 const standbyId = z.string();
 const ids = z.array(volumeId);
+const wholeReplica = replica.omit({ state: true, copied: true });
+const report = z.strictObject({
+  standbyId,
+  clusterId: z.string().nullable(),
+  applied: appliedRun.nullable(),
+  newestRun: z.string().nullable(),
+  problem: errorBody.nullable(),
+  isWaiting: z.boolean(),
+  finishedPass: counter,
+  isRecorded: z.boolean(),
+});
 
 export const standbyCommands = {
   /** Replaces a standby whose promotion is complete. */
@@ -76,36 +97,52 @@ export const standbyCommands = {
     FEATURES.standby,
   ),
 
-  /** Null leaves `clusterId` and `applied` as they are. The first cluster stays the followed one. */
-  reportStandby: command(
-    {
-      standbyId,
-      clusterId: z.string().nullable(),
-      applied: appliedRun.nullable(),
-      newestRun: z.string().nullable(),
-      problem: errorBody.nullable(),
-      isWaiting: z.boolean(),
-      finishedPass: counter,
-      isRecorded: z.boolean(),
+  reportStandby: command(report.shape, standbyRecord, applyReport, FEATURES.standby),
+
+  /** A promotion keeps the last backlog, from which each repetition names what it omits. */
+  reportBacklog: command(
+    { ...report.shape, backlog },
+    z.null(),
+    (state, { backlog, ...fields }) => {
+      const standby = applyReport(state, fields);
+      if (standby.promotion === null) state.putStandby({ ...standby, backlog });
+      return null;
     },
-    standbyRecord,
-    (state, { standbyId, clusterId, applied, newestRun, problem, isWaiting, finishedPass, isRecorded }) => {
-      const standby = standbyOf(state, standbyId);
-      const { promotion } = standby;
-      const followed = standby.clusterId ?? clusterId;
-      return state.putStandby({
-        ...{ ...standby, newestRun, problem, isWaiting, clusterId: followed },
-        applied: (followed === clusterId && applied) || standby.applied,
-        finishedPass: Math.max(standby.finishedPass, finishedPass),
-        promotion: promotion && { ...promotion, isRecorded: promotion.isRecorded || isRecorded },
-      });
+    FEATURES.standbyProgress,
+  ),
+
+  limitStandby: command(
+    { standbyId, bytesPerSecond: counter.nullable() },
+    z.null(),
+    (state, { standbyId, bytesPerSecond }) => {
+      const { bytesPerSecond: _, ...standby } = standbyOf(state, standbyId);
+      state.putStandby({ ...standby, ...(bytesPerSecond ? { bytesPerSecond } : {}) });
+      return null;
     },
-    FEATURES.standby,
+    FEATURES.standbyProgress,
+  ),
+
+  /** Makes a hidden snapshot the only partial replica of its volume, so that it outlasts its session. */
+  checkpointReplica: command(
+    { standbyId, id: volumeId, replica: wholeReplica, copied: replica.shape.copied.unwrap() },
+    z.null(),
+    (state, { standbyId, id, replica, copied }) => {
+      const standby = followingStandby(state, standbyId);
+      const volume = volumeOf(state, id);
+      const isFollowed = replica.clusterId === standby.clusterId && replica.schedule === standby.schedule;
+      if (volume.record.kind !== 'snapshot' || volume.record.importer === null || !isFollowed) throw overtaken();
+      const record = { ...volume.record, replica: { ...replica, copied, state: 'partial' } } as const;
+      checkNew(state, replicaName(record));
+      retirePartials(state, standby, (each) => each.replica.volumeId === replica.volumeId);
+      state.putVolume({ ...volume, record: { ...record, name: replicaName(record), importer: null, protected: true } });
+      return null;
+    },
+    FEATURES.standbyProgress,
   ),
 
   /** Describes a hidden snapshot, or moves a current replica to a newer backup with the same data. */
   recordReplica: command(
-    { standbyId, id: volumeId, replica: replica.omit({ state: true }) },
+    { standbyId, id: volumeId, replica: wholeReplica },
     z.null(),
     (state, { standbyId, id, replica }) => {
       const { clusterId, schedule } = followingStandby(state, standbyId);
@@ -147,6 +184,7 @@ export const standbyCommands = {
       for (const record of added) checkNew(state, replicaName(record));
       for (const old of replicasOf(all, standby))
         if (volumeIds.has(old.replica.volumeId)) setState(state, old, 'retired');
+      retirePartials(state, standby, ({ replica }) => volumeIds.has(replica.volumeId));
       for (const record of added) {
         const published = { ...record, name: replicaName(record), importer: null, protected: true } as const;
         state.putVolume({ ...volumeOf(state, record.id), record: published });
@@ -165,6 +203,7 @@ export const standbyCommands = {
       for (const record of replicasOf(state.replicas(), standby))
         if (ids.includes(record.id) && (standby.promotion === null || record.replica.state === 'promoted'))
           setState(state, record, 'retired');
+      retirePartials(state, standby, ({ id }) => ids.includes(id));
       return null;
     },
     FEATURES.standby,
@@ -201,6 +240,7 @@ export const standbyCommands = {
       const standby = standbyOf(state, standbyId);
       checkTime(promotedAt);
       if (standby.promotion !== null) return standby;
+      retirePartials(state, standby, () => true);
       const noticedIds = [...state.schedules.values()].flatMap(openPromotionsOf).map(({ id }) => id);
       const others = [...state.promotions.values()].filter(
         ({ id, isAccepted }) => !isAccepted && !noticedIds.includes(id),
@@ -236,6 +276,24 @@ export const standbyCommands = {
     FEATURES.standby,
   ),
 };
+
+/** Null leaves `clusterId` and `applied` as they are. The first cluster stays the followed one. */
+function applyReport(state: State, fields: Frozen<z.output<typeof report>>): Standby {
+  const { standbyId, clusterId, applied, newestRun, problem, isWaiting, finishedPass, isRecorded } = fields;
+  const standby = standbyOf(state, standbyId);
+  const { promotion } = standby;
+  const followed = standby.clusterId ?? clusterId;
+  return state.putStandby({
+    ...{ ...standby, newestRun, problem, isWaiting, clusterId: followed },
+    applied: (followed === clusterId && applied) || standby.applied,
+    finishedPass: Math.max(standby.finishedPass, finishedPass),
+    promotion: promotion && { ...promotion, isRecorded: promotion.isRecorded || isRecorded },
+  });
+}
+
+function retirePartials(state: State, standby: Standby, isRetired: (record: ReplicaRecord) => boolean): void {
+  for (const record of partialsOf(state.replicas(), standby).filter(isRetired)) setState(state, record, 'retired');
+}
 
 function standbyOf(state: State, id: string): Standby {
   if (state.standby?.standbyId === id) return state.standby;
@@ -273,4 +331,6 @@ function setState(
 function release(state: State, standby: Standby, retiresAll = false): void {
   for (const record of replicasOf(state.replicas(), standby))
     setState(state, record, retiresAll || record.replica.state === 'promoted' ? 'retired' : 'current', false);
+  for (const record of partialsOf(state.replicas(), standby))
+    setState(state, record, retiresAll ? 'retired' : 'partial', false);
 }

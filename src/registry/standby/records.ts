@@ -23,6 +23,29 @@ export const appliedRun = z.strictObject({
   allowedLagMs: counter,
 });
 
+/** A group of which the standby lacks the newest data. */
+const lateGroup = z.strictObject({
+  /** `LABEL=VALUE`, or the name of a volume without a group. */
+  name: z.string(),
+  /** A new volume has no replica yet. Only a backup shows the size. */
+  volumes: z.array(z.strictObject({ name: z.string(), sizeBytes: counter.nullable(), isNew: z.boolean() })),
+  state: z.enum(['awaiting-backup', 'queued', 'copying', 'failed']),
+  /** That of its oldest replica, by the clock of the followed cluster. */
+  dataAt: time.nullable(),
+  doneBytes: counter,
+  totalBytes: counter,
+  problem: errorBody.nullable(),
+  retryAt: time.nullable(),
+});
+
+export const backlog = z.strictObject({
+  groups: z.array(lateGroup),
+  /** The number of groups that the list omits. */
+  moreGroups: counter,
+  /** Like `finishedPass`, but without the first copies that take long. */
+  updatedPass: counter,
+});
+
 export const standbyRecord = standbyDefinition.extend({
   /** The newest run of which every volume has its data here, or newer data. */
   applied: appliedRun.nullable(),
@@ -31,7 +54,7 @@ export const standbyRecord = standbyDefinition.extend({
   /** Why the last pass has failed, or why the present one makes no progress. */
   problem: errorBody.nullable(),
   isWaiting: z.boolean(),
-  /** A request raises the first. The second reaches it when a pass that started afterwards has ended. */
+  /** A request raises the first. The second reaches it when all that the target had then is applied, or has failed. */
   wantedPass: counter,
   finishedPass: counter,
   promotion: z
@@ -42,7 +65,13 @@ export const standbyRecord = standbyDefinition.extend({
       earlierIds: z.array(z.string()),
     })
     .nullable(),
+  /** The bandwidth limit. */
+  bytesPerSecond: counter.optional(),
+  /** As of the last pass before the promotion. */
+  backlog: backlog.optional(),
 });
 
 export type AppliedRun = Frozen<z.output<typeof appliedRun>>;
+export type Backlog = Frozen<z.output<typeof backlog>>;
+export type LateGroup = Backlog['groups'][number];
 export type Standby = Frozen<z.output<typeof standbyRecord>>;

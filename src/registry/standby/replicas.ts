@@ -5,11 +5,17 @@ import type { Standby } from './records.ts';
 
 export type ReplicaRecord = VolumeRecord & { readonly replica: Replica };
 
-/** Returns the replicas of a standby that are not retired, in the order of their ids. */
-export function replicasOf(all: readonly ReplicaRecord[], { clusterId, schedule }: Standby): ReplicaRecord[] {
-  return all.filter(
-    ({ replica }) => replica.state !== 'retired' && replica.clusterId === clusterId && replica.schedule === schedule,
-  );
+const ownOf = (all: readonly ReplicaRecord[], { clusterId, schedule }: Standby) =>
+  all.filter(({ replica }) => replica.clusterId === clusterId && replica.schedule === schedule);
+
+/** Returns the whole replicas of a standby that are not retired, in the order of their ids. */
+export function replicasOf(all: readonly ReplicaRecord[], standby: Standby): ReplicaRecord[] {
+  return ownOf(all, standby).filter(({ replica }) => replica.state === 'current' || replica.state === 'promoted');
+}
+
+/** Returns the checkpoints of unfinished copies. No drill or promotion may use them. */
+export function partialsOf(all: readonly ReplicaRecord[], standby: Standby): ReplicaRecord[] {
+  return ownOf(all, standby).filter(({ replica }) => replica.state === 'partial');
 }
 
 /** Returns the current replica of each volume by the volume's id. After a recovery, a volume may have several. */
@@ -19,4 +25,5 @@ export function currentReplicas(all: readonly ReplicaRecord[], standby: Standby)
 }
 
 /** The id makes the name unique, so that a reader that reconnects by it never gets other data. */
-export const replicaName = ({ id, replica }: ReplicaRecord) => withSuffix(replica.settings.name, `@standby-${id}`);
+export const replicaName = ({ id, replica }: ReplicaRecord) =>
+  withSuffix(replica.settings.name, `@standby-${replica.state === 'partial' ? 'partial-' : ''}${id}`);

@@ -1,32 +1,37 @@
 /** The leader's side of one follower process: it starts each pass, and records its outcome. */
 
-import {
-  ArchipelagoError,
-  abbreviate,
-  BACKUP_BASE_LABEL,
-  type ErrorBody,
-  pause,
-  type VolumeId,
-} from '../../base/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { ArchipelagoError, BACKUP_BASE_LABEL, pause, SerialQueue, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { DataMethods } from '../../cluster/protocol.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
-import { doubtOf, replicasOf, type Standby } from '../../registry/index.ts';
-import type { Handlers } from '../../rpc/index.ts';
+import { doubtOf, partialsOf, type ReplicaRecord, replicasOf, type Standby } from '../../registry/index.ts';
+import type { Caller, Handlers } from '../../rpc/index.ts';
+import type { ChangeSignal } from '../../volume/index.ts';
 import { identityOf, siblingsOf } from '../backups/bases.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { noticeMarks } from './failback.ts';
-import { type PassReport, type PassState, type Predecessor, STANDBY_JOB, type StandbyParent } from './methods.ts';
+import {
+  type PassReport,
+  type PassState,
+  type Predecessor,
+  type ReplicaState,
+  STALL_MS,
+  STANDBY_JOB,
+  type StandbyParent,
+} from './methods.ts';
+import { shorten } from './problems.ts';
 
-export const POLL_MS = 10_000;
-/** A pass without progress counts as waiting after this time, and its process is ended after the second one. */
+/** A follower that has work, but makes no progress, counts as waiting after this time. */
 const WAITING_MS = 15_000;
-const STALL_MS = 15 * 60_000;
-const MAX_PROBLEM_CHARACTERS = 400;
+/** A change of one of these starts a pass. */
+const INPUTS = ['wantedPass', 'clusterId', 'bytesPerSecond'] as const;
 
 export interface FollowerHostOptions {
   readonly cluster: ClusterAccess;
   readonly clusterId: string;
   readonly backupProcesses: BackupProcesses;
+  readonly request: Caller<DataMethods>;
 }
 
 export class FollowerHost {
@@ -34,19 +39,25 @@ export class FollowerHost {
   /** As of the start of the latest pass. */
   private standby: Standby;
   private readonly isStopped: boolean;
-  /** Resolves after the time, or earlier if the standby changes or the signal aborts. */
-  private readonly waitForChange: (ms: number) => Promise<void>;
-  private passes = 0;
-  /** Null between two passes. */
+  /** Fires when the standby changes, and when the signal of the follower aborts. */
+  private readonly changed: ChangeSignal;
+  private readonly reports = new SerialQueue();
+  private last: PassReport | null = null;
+  private isHurried = false;
+  /** Null while the follower is idle. */
   private progressedMs: number | null = null;
   private outage: string | null = null;
   private hadReplicas = true;
 
-  constructor(options: FollowerHostOptions, standby: Standby, waitForChange: FollowerHost['waitForChange']) {
+  constructor(options: FollowerHostOptions, standby: Standby, changed: ChangeSignal) {
     this.options = options;
     this.standby = standby;
     this.isStopped = options.cluster.registry.standby?.standbyId !== standby.standbyId;
-    this.waitForChange = waitForChange;
+    this.changed = changed;
+  }
+
+  get hasFinishedPass(): boolean {
+    return this.last !== null;
   }
 
   /** Resolves when the standby needs no more passes. A failure is in its record afterwards. */
@@ -59,8 +70,9 @@ export class FollowerHost {
       const options = { handlers: this.handlers(signal), signal, stallMs: STALL_MS };
       await backupProcesses.start(STANDBY_JOB, { call: { target: this.standby.target, clusterId } }, options);
     } catch (cause) {
-      if (!signal.aborted)
-        await this.report({ problem: ArchipelagoError.from(cause, 'following the target').toBody() });
+      this.progressedMs = null;
+      const problem = ArchipelagoError.from(cause, 'following the target').toBody();
+      if (!signal.aborted) await this.report({ problem, finishedPass: this.standby.wantedPass });
       throw cause;
     } finally {
       ended.abort();
@@ -69,15 +81,15 @@ export class FollowerHost {
   }
 
   /** Covers retries and hanging mounts alike. */
+  private get isWaiting(): boolean {
+    return this.progressedMs !== null && this.options.cluster.clock.nowMs() - this.progressedMs >= WAITING_MS;
+  }
+
   private async watch(signal: AbortSignal): Promise<void> {
-    const { clock, registry, node } = this.options.cluster;
+    const { clock, registry } = this.options.cluster;
     while (await pause(clock, 1000, signal).then(() => !signal.aborted)) {
-      const isWaiting = this.progressedMs !== null && clock.nowMs() - this.progressedMs >= WAITING_MS;
-      if (isWaiting === registry.standby?.isWaiting) continue;
-      const message = `node ${node}: ${this.outage ?? 'the standby makes no progress'}`;
-      const error = new ArchipelagoError('unavailable', message, { hint: 'check the target and the store' });
       // The next turn repeats a proposal that has failed.
-      await this.report(isWaiting ? { problem: error.toBody() } : {}, { isWaiting }).catch(() => undefined);
+      if (this.isWaiting !== registry.standby?.isWaiting) await this.report(this.last ?? {}).catch(() => undefined);
     }
   }
 
@@ -87,8 +99,22 @@ export class FollowerHost {
       if (this.progressedMs !== null) this.progressedMs = cluster.clock.nowMs();
     };
     return {
-      nextPass: () => this.nextPass(signal),
-      finishPass: (report) => this.report(report),
+      nextPass: ({ waitMs }) => this.nextPass(waitMs, signal),
+      hurry: () => {
+        this.isHurried = true;
+        this.changed.notify();
+      },
+      finishPass: (report) => {
+        this.last = report;
+        if (!report.isBusy) this.progressedMs = null;
+        return this.report(report);
+      },
+      // A store that does not respond fails the transfer itself.
+      measureStore: () =>
+        this.options.request('storeStatus', {}).then(
+          ({ availableBytes }) => availableBytes,
+          () => null,
+        ),
       propose: (command) => cluster.propose(command).then(progressed),
       findPredecessor: ({ id }) => findPredecessor(cluster, Number(id) as VolumeId),
       findSuccessors: async () => {
@@ -106,69 +132,84 @@ export class FollowerHost {
     };
   }
 
-  private async nextPass(signal: AbortSignal): Promise<PassState | null> {
+  private async nextPass(waitMs: number, signal: AbortSignal): Promise<PassState | null> {
     const { cluster } = this.options;
     const { registry, clock } = cluster;
-    const { standbyId, wantedPass, clusterId } = this.standby;
+    const { standbyId } = this.standby;
     const isFinished = this.isStopped || (registry.standby?.promotion?.isRecorded === true && !this.hadReplicas);
-    if (this.passes++ > 0 && isFinished) return null;
-    this.progressedMs = null;
-    const isDue = () => registry.standby?.wantedPass !== wantedPass || registry.standby.clusterId !== clusterId;
-    const dueMs = clock.nowMs() + (this.passes > 1 ? POLL_MS : 0);
-    while (!signal.aborted && !isDue() && clock.nowMs() < dueMs) await this.waitForChange(dueMs - clock.nowMs());
+    if (this.last !== null && isFinished) return null;
+    const isDue = () => this.isHurried || INPUTS.some((key) => registry.standby?.[key] !== this.standby[key]);
+    const dueMs = clock.nowMs() + waitMs;
+    while (!signal.aborted && !isDue() && clock.nowMs() < dueMs) await this.changed.next(dueMs);
+    this.isHurried = false;
     await cluster.barrier();
     if (signal.aborted) return null;
     if (registry.standby?.standbyId === standbyId) this.standby = registry.standby;
     else if (!this.isStopped) return null;
-    this.progressedMs = clock.nowMs();
-    const replicas = replicasOf(registry.replicas(), this.standby).map((record) => {
-      const { settings: _, ...replica } = record.replica;
-      return { ...replica, id: record.id, blockSizeBytes: record.blockSizeBytes, isUsable: doubtOf(record) === null };
-    });
+    this.progressedMs ??= clock.nowMs();
+    const all = registry.replicas();
+    const replicas = replicasOf(all, this.standby).map(stateOf);
+    const partials = partialsOf(all, this.standby).map(stateOf);
+    const takesCheckpoints = supports(registry.level, 'standbyProgress');
     this.hadReplicas = replicas.length > 0;
     const noticed = [...registry.schedules.values()].flatMap(({ promotions = [] }) => promotions);
     const promotions = [...noticed, ...registry.promotions.values()];
     const acceptedPromotionIds = promotions.flatMap(({ id, isAccepted }) => (isAccepted ? id : []));
-    return { standby: this.standby, isStopped: this.isStopped, replicas, acceptedPromotionIds };
+    return {
+      standby: this.standby,
+      isStopped: this.isStopped,
+      replicas,
+      partials,
+      takesCheckpoints,
+      acceptedPromotionIds,
+    };
   }
 
-  /** Proposes only a change. Without `during`, the report ends the pass. */
-  private async report(report: PassReport, during?: { isWaiting: boolean }): Promise<void> {
+  private report(report: PassReport): Promise<void> {
+    return this.reports.run(() => this.record(report));
+  }
+
+  /** Proposes only a change. */
+  private async record(report: PassReport): Promise<void> {
     const { cluster } = this.options;
-    const { standbyId, wantedPass, clusterId: boundId } = this.standby;
+    const { standbyId } = this.standby;
     const current = cluster.registry.standby;
     if (current?.standbyId !== standbyId) return;
-    if (during === undefined) this.progressedMs = null;
+    const { isWaiting } = this;
+    const message = `node ${cluster.node}: ${this.outage ?? 'the standby makes no progress'}`;
+    const problem = isWaiting
+      ? new ArchipelagoError('unavailable', message, { hint: 'check the target and the store' }).toBody()
+      : report.problem;
     const isNewRun = report.applied !== undefined && report.applied.run !== current.applied?.run;
-    // The pass that finds the cluster has applied nothing yet.
-    const isBinding = boundId === null && report.clusterId !== undefined;
     const fields = {
-      clusterId: report.clusterId ?? null,
+      ...{ standbyId, isWaiting, clusterId: report.clusterId ?? null },
       applied: isNewRun ? { ...report.applied!, appliedAt: cluster.now() } : null,
       newestRun: report.newestRun ?? current.newestRun,
-      problem: report.problem === undefined ? null : shorten(report.problem),
-      isWaiting: during?.isWaiting ?? false,
-      finishedPass: during || isBinding ? current.finishedPass : wantedPass,
+      problem: problem === undefined ? null : shorten(problem),
+      finishedPass: report.finishedPass ?? 0,
       isRecorded: report.isRecorded === true,
     };
+    const updatedPass = Math.max(current.backlog?.updatedPass ?? 0, report.updatedPass ?? 0);
+    const backlog = supports(cluster.registry.level, 'standbyProgress') &&
+      report.late && { ...report.late, updatedPass };
     const hasNews =
       isNewRun ||
-      isBinding ||
+      (current.clusterId === null && fields.clusterId !== null) ||
       fields.newestRun !== current.newestRun ||
       fields.problem?.message !== current.problem?.message ||
       fields.isWaiting !== current.isWaiting ||
       fields.finishedPass > current.finishedPass ||
       (fields.isRecorded && current.promotion?.isRecorded === false);
-    if (hasNews) await cluster.propose({ type: 'reportStandby', standbyId, ...fields });
+    if (backlog && !isDeepStrictEqual(backlog, current.backlog))
+      await cluster.propose({ type: 'reportBacklog', ...fields, backlog });
+    else if (hasNews) await cluster.propose({ type: 'reportStandby', ...fields });
   }
 }
 
-function shorten({ code, message, hint }: ErrorBody): ErrorBody {
-  return {
-    code,
-    message: abbreviate(message, MAX_PROBLEM_CHARACTERS),
-    hint: hint && abbreviate(hint, MAX_PROBLEM_CHARACTERS),
-  };
+function stateOf(record: ReplicaRecord): ReplicaState {
+  const { id, blockSizeBytes } = record;
+  const { settings, ...replica } = record.replica;
+  return { ...replica, id, name: settings.name, blockSizeBytes, isUsable: doubtOf(record) === null };
 }
 
 function findPredecessor({ registry }: ClusterAccess, id: VolumeId): Predecessor | null {

@@ -4,7 +4,7 @@ import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { startJob } from '../../api/jobs/job.ts';
 import { MAX_DRILL_VOLUMES } from '../../api/standby.ts';
-import { ArchipelagoError, pause, requireFeature, retryUntil } from '../../base/index.ts';
+import { ArchipelagoError, pause, requireFeature, retryUntil, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
@@ -28,12 +28,18 @@ export function standbyHandlers(cluster: ClusterAccess, options: Options) {
     async followStandby({ body }, { signal }) {
       const warnings = await follow(cluster, options, body, signal);
       await cluster.barrier();
+      const { standby, level } = cluster.registry;
+      const { bytesPerSecond } = body;
+      if (bytesPerSecond !== undefined && standby !== null && supports(level, 'standbyProgress')) {
+        await cluster.propose({ type: 'limitStandby', standbyId: standby.standbyId, bytesPerSecond });
+        await cluster.barrier();
+      }
       return { ...view(), warnings };
     },
     stopStandby: ({ query }) => stop(cluster, query.removeReplicas),
-    syncStandby: () =>
+    syncStandby: ({ query }) =>
       startJob('standby-sync', null, async ({ signal }) => {
-        await sync(cluster, signal);
+        await sync(cluster, query.skipFirstCopies, signal);
         const { config, backupProcesses } = options;
         await noticeOtherTargets(cluster, { clusterId: config.clusterId, backupProcesses, signal });
         return view();
@@ -43,7 +49,7 @@ export function standbyHandlers(cluster: ClusterAccess, options: Options) {
   } satisfies Partial<AdminHandlers>;
 }
 
-/** Returns warnings. A repetition only stores the key again. */
+/** Returns warnings. A repetition leaves the standby as it is, and stores the key again. */
 async function follow(
   cluster: ClusterAccess,
   options: Options,
@@ -53,6 +59,7 @@ async function follow(
   const { schedule, key, cluster: wanted } = body;
   await cluster.barrier();
   requireFeature(cluster.registry.level, 'standby', 'a standby');
+  if (body.bytesPerSecond) requireFeature(cluster.registry.level, 'standbyProgress', 'a bandwidth limit for a standby');
   const request = { target: { ...targetAt(body.target), key }, mustExist: true };
   const { target, uncheckedNodes, warnings } = await prepareTarget(cluster, options, request, signal);
   if (uncheckedNodes.length > 0) warnings.push(`the target was not checked from ${uncheckedNodes.join(', ')}`);
@@ -92,7 +99,7 @@ async function stop(cluster: ClusterAccess, removesReplicas: boolean): Promise<O
   return { keptReplicas: removesReplicas ? 0 : size, warnings };
 }
 
-async function sync(cluster: ClusterAccess, signal: AbortSignal): Promise<void> {
+async function sync(cluster: ClusterAccess, skipsFirstCopies: boolean, signal: AbortSignal): Promise<void> {
   const { registry, clock } = cluster;
   const { standbyId, promotion } = await requireStandby(cluster);
   if (promotion !== null) return;
@@ -102,6 +109,7 @@ async function sync(cluster: ClusterAccess, signal: AbortSignal): Promise<void> 
     standby?.standbyId !== standbyId ||
     standby.promotion !== null ||
     standby.finishedPass >= pass ||
+    (skipsFirstCopies && (standby.backlog?.updatedPass ?? 0) >= pass) ||
     (standby.isWaiting && clock.nowMs() >= patientMs);
   while (!hasEnded(registry.standby)) {
     await pause(clock, POLL_MS, signal);

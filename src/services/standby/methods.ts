@@ -4,12 +4,20 @@ import type { ClusterContext } from '../../backup/context.ts';
 import type { PromotionMark } from '../../backup/standby-marks.ts';
 import type { ErrorBody, VolumeId } from '../../base/index.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
-import type { AppliedRun, Command, Replica, Standby } from '../../registry/index.ts';
+import type { AppliedRun, Backlog, Command, Replica, Standby } from '../../registry/index.ts';
 import type { Caller, None } from '../../rpc/index.ts';
 import type { TargetCall } from '../backups/methods.ts';
 
+/** A follower or a transfer without progress for this long is ended. */
+export const STALL_MS = 15 * 60_000;
+
+/** An election at either site may take this long. */
+export const MIN_ALLOWED_LAG_MS = 5 * 60_000;
+
 export interface ReplicaState extends Omit<Replica, 'settings'> {
   readonly id: VolumeId;
+  /** That of its volume. */
+  readonly name: string;
   readonly blockSizeBytes: number;
   /** False if a recovery has made it doubtful. */
   readonly isUsable: boolean;
@@ -22,6 +30,9 @@ export interface PassState {
   readonly isStopped: boolean;
   /** Those that are not retired, in the order of their ids. */
   readonly replicas: readonly ReplicaState[];
+  readonly partials: readonly ReplicaState[];
+  /** False below the feature level of partial replicas. */
+  readonly takesCheckpoints: boolean;
   /** The promotions of this cluster's own schedules that a failback has reversed. */
   readonly acceptedPromotionIds: readonly string[];
 }
@@ -32,6 +43,12 @@ export interface PassReport {
   readonly newestRun?: string | undefined;
   readonly problem?: ErrorBody | undefined;
   readonly isRecorded?: boolean;
+  /** True while transfers are in flight. */
+  readonly isBusy?: boolean;
+  /** The newest requests that have reached these two stages with this pass. */
+  readonly finishedPass?: number;
+  readonly updatedPass?: number;
+  readonly late?: Pick<Backlog, 'groups' | 'moreGroups'>;
 }
 
 /** A volume of this cluster that a followed one was promoted or restored from. */
@@ -42,11 +59,16 @@ export interface Predecessor {
   readonly bases: readonly { readonly backup: string; readonly snapshot: SnapshotIdentity }[];
 }
 
+type ReplicaCommand = 'recordReplica' | 'checkpointReplica' | 'publishReplicas' | 'retireReplicas';
+
 const STANDBY_PARENT = {
-  /** Waits until the next pass is due. Returns null when the job must end. */
-  nextPass: jobMethod<None, PassState | null>(),
+  /** Waits for that long, or until a request or `hurry`. Returns null when the job must end. */
+  nextPass: jobMethod<{ waitMs: number }, PassState | null>(),
+  hurry: jobMethod<None>(),
   finishPass: jobMethod<PassReport>(),
-  propose: jobMethod<Extract<Command, { type: 'recordReplica' | 'publishReplicas' | 'retireReplicas' }>>(),
+  propose: jobMethod<Extract<Command, { type: ReplicaCommand }>>(),
+  /** Returns the bytes that the store has available, or null if that is unknown. */
+  measureStore: jobMethod<None, number | null>(),
   findPredecessor: jobMethod<{ id: string }, Predecessor | null>(),
   /** Returns the volumes that were promoted or restored from those of the followed cluster, by the ids there. */
   findSuccessors: jobMethod<None, Record<string, string>>(),
@@ -57,10 +79,22 @@ const STANDBY_PARENT = {
 
 export type StandbyParent = typeof STANDBY_PARENT;
 
+/** What the follower shares with the bandwidth limit of its target. */
+export interface Link {
+  bytesPerSecond: number | null;
+  /** The last time at which a read had to wait for the limit. */
+  throttledMs: number;
+  /** Runs a request in the name of a transfer. The transfers share the limit equally. */
+  inFlow<Result>(flow: object, request: () => Result): Result;
+}
+
 export interface FollowerContext extends ClusterContext {
   /** That of this cluster. */
   readonly clusterId: string;
   readonly request: Caller<StandbyParent>;
+  readonly link: Link;
+  /** Throws if the location no longer has the followed target. */
+  checkTarget(): Promise<void>;
 }
 
 export const STANDBY_JOB: JobKind<{ call: TargetCall & { clusterId: string } }, void, StandbyParent> = {

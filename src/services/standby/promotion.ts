@@ -13,6 +13,7 @@ import { accountRestoreHandlers } from '../site/accounts.ts';
 import { giveName } from '../volumes/reserved-names.ts';
 import { setAside } from '../volumes/setting-aside.ts';
 import { findSuperseded, strayWarnings, takeBack } from './failback.ts';
+import { omissionWarnings, omittedVolumesOf } from './omissions.ts';
 import { findReplaced, markTrashedPredecessor, replacedName } from './replaced-volumes.ts';
 import { reportReplacements } from './replacement-report.ts';
 import { requireRun, SYNC_HINT } from './required-run.ts';
@@ -83,14 +84,25 @@ export async function promote(
   if (ok && !dryRun) await takeBack(cluster, standby, superseded);
   const resumedSchedules = superseded.map(({ name }) => name);
   const knownIds = new Set([...promoter.replacedIds, ...volumes.map(({ id }) => Number(id))]);
+  const omittedVolumes = omittedVolumesOf(standby, records);
   const warnings = [
     ...lagWarnings,
     ...runWarnings(standby, request),
+    ...omissionWarnings(standby, omittedVolumes, request.run !== undefined),
     ...superseded.flatMap((each) => strayWarnings(registry, each, knownIds)),
   ];
   volumes.sort((a, b) => (a.name < b.name ? -1 : 1));
   const report = reportReplacements(registry, options.config.clusterId, standbyId, records);
-  return { ok, dryRun, appliedRun: standby.applied?.run ?? null, volumes, resumedSchedules, warnings, ...report };
+  return {
+    ok,
+    dryRun,
+    appliedRun: standby.applied?.run ?? null,
+    volumes,
+    omittedVolumes,
+    resumedSchedules,
+    warnings,
+    ...report,
+  };
 }
 
 function refuseLoss({ applied, promotion }: Standby, { acceptLoss }: Request, replicas: number): void {

@@ -9,6 +9,7 @@ import {
   type Standby,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { MIN_ALLOWED_LAG_MS } from './methods.ts';
 import { sourceWarnings } from './warnings.ts';
 
 const NONE: StandbySummary = {
@@ -42,6 +43,8 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
     pendingRun: pendingRunOf(standby),
     lagSeconds: lagMs === null || promotion !== null ? null : Math.round(lagMs / 1000),
     lagging: promotion === null && (applied === null || lagMs! > applied.allowedLagMs),
+    bytesPerSecond: standby.bytesPerSecond ?? null,
+    ...(promotion === null && { behind: behindOf(registry, standby, wallMs) }),
     promotion: promotion && {
       promotedAt: promotion.promotedAt,
       recorded: promotion.isRecorded,
@@ -49,6 +52,24 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
       volumesWithoutBackup: replicasOf(all, standby).filter((record) => awaitsBackup(registry, record)).length,
     },
   };
+}
+
+function behindOf(registry: Registry, standby: Standby, wallMs: number): StandbySummary['behind'] {
+  const { backlog, applied } = standby;
+  if (backlog === undefined || backlog.groups.length + backlog.moreGroups === 0) return undefined;
+  const lagOf = (at: string | null) => (at === null ? null : Math.max(0, Math.round((wallMs - Date.parse(at)) / 1000)));
+  const groups = backlog.groups.map(({ volumes, dataAt, ...group }) => ({
+    ...group,
+    volumes: volumes.map(({ name, sizeBytes, isNew }) => ({ name, size: sizeBytes, new: isNew })),
+    firstCopy: volumes.some(({ isNew }) => isNew),
+    lagSeconds: lagOf(dataAt),
+  }));
+  const listed = new Set(groups.flatMap(({ volumes }) => volumes.map(({ name }) => name)));
+  const others = replicasOf(registry.replicas(), standby).filter(({ replica }) => !listed.has(replica.settings.name));
+  const otherLagSeconds = lagOf(others.map(({ replica }) => replica.snapshotAt).sort()[0] ?? null);
+  const othersCurrent =
+    otherLagSeconds !== null && otherLagSeconds * 1000 <= (applied?.allowedLagMs ?? MIN_ALLOWED_LAG_MS);
+  return { groups, moreGroups: backlog.moreGroups, otherLagSeconds, othersCurrent };
 }
 
 export function standbyView(registry: Registry, wallMs: number): StandbyView {

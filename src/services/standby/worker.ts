@@ -3,13 +3,16 @@
 import { onAbort } from '../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, forEachBounded, pause } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
-import { type RegistryChange, replicasOf, type Standby } from '../../registry/index.ts';
+import { type RegistryChange, replicasOf, type Standby, type VolumeRecord } from '../../registry/index.ts';
 import { ChangeSignal } from '../../volume/index.ts';
 import { removeRecord } from '../volumes/removing.ts';
-import { FollowerHost, type FollowerHostOptions, POLL_MS } from './follower-host.ts';
+import { FollowerHost, type FollowerHostOptions } from './follower-host.ts';
 import { awaitsBackup } from './views.ts';
 
 const PARALLEL_REMOVALS = 4;
+/** After a failure of the whole follower, the delay doubles. The record of a promotion is too urgent for that. */
+const RETRY_MS = 10_000;
+const MAX_RETRY_MS = 60_000;
 const IDLE_MS = 3_600_000;
 /** Collects the replicas that one run retires. */
 const CLEANUP_MS = 2000;
@@ -20,6 +23,8 @@ export class StandbyWorker implements LeaderWorker {
   readonly duringRecovery = 'pauses';
   private readonly options: FollowerHostOptions;
   private readonly changed: ChangeSignal;
+  /** Those since the last pass that has ended. */
+  private failures = 0;
   private running: { readonly standby: Standby; readonly controller: AbortController } | null = null;
 
   constructor(options: FollowerHostOptions) {
@@ -33,7 +38,7 @@ export class StandbyWorker implements LeaderWorker {
   }
 
   registryChanged(change: RegistryChange): void {
-    const isReplica = change.kind === 'volume' && (change.volume.replica?.state ?? 'current') !== 'current';
+    const isReplica = change.kind === 'volume' && needsCleanup(change.volume);
     if (change.kind !== 'standby' && change.kind !== 'reset' && !isReplica) return;
     const { standby } = this.options.cluster.registry;
     const { running } = this;
@@ -56,7 +61,7 @@ export class StandbyWorker implements LeaderWorker {
       const { standby } = registry;
       if (pinning !== null && pinning.standbyId !== standby?.standbyId) {
         // If this fails, the pins expire.
-        await this.runFollower(pinning, AbortSignal.any([tenure.signal, timeout(clock, POLL_MS)]));
+        await this.runFollower(pinning, AbortSignal.any([tenure.signal, timeout(clock, RETRY_MS)]));
         pinning = null;
       } else if (standby === null || phaseOf(standby) === finished) await this.wait(IDLE_MS);
       else {
@@ -65,7 +70,7 @@ export class StandbyWorker implements LeaderWorker {
         const signal = AbortSignal.any([tenure.signal, this.running.controller.signal]);
         const hasEnded = await this.runFollower(standby, signal);
         if (hasEnded && registry.standby?.promotion?.isRecorded && standby.promotion) finished = phaseOf(standby);
-        const retryMs = hasEnded ? 0 : clock.nowMs() + POLL_MS;
+        const retryMs = hasEnded ? 0 : clock.nowMs() + this.retryDelayMs(standby);
         const isRequested = () =>
           registry.standby !== null && registry.standby.wantedPass > registry.standby.finishedPass;
         await this.wait(hasEnded || signal.aborted ? 0 : 500);
@@ -75,12 +80,17 @@ export class StandbyWorker implements LeaderWorker {
     }
   }
 
+  private retryDelayMs({ promotion }: Standby): number {
+    return promotion === null ? Math.min(MAX_RETRY_MS, RETRY_MS * 2 ** (this.failures - 1)) : RETRY_MS;
+  }
+
   /** Returns false after a failure, which the standby's record shows. */
   private runFollower(standby: Standby, signal: AbortSignal): Promise<boolean> {
-    const host = new FollowerHost(this.options, standby, (ms) => this.wait(ms));
+    const host = new FollowerHost(this.options, standby, this.changed);
     return host.run(signal).then(
       () => !signal.aborted,
       (error: unknown) => {
+        this.failures = host.hasFinishedPass ? 1 : this.failures + 1;
         if (!signal.aborted)
           this.options.cluster.log.warn({ error: String(error) }, 'the standby cannot follow its target');
         return false;
@@ -97,7 +107,7 @@ export class StandbyWorker implements LeaderWorker {
         () => tenure.succeeded(),
         (error: unknown) => tenure.failed(error),
       );
-      const isTidy = registry.replicas().every(({ replica }) => replica.state === 'current');
+      const isTidy = !registry.replicas().some(needsCleanup);
       if (isTidy && tenure.isActive) await this.wait(IDLE_MS);
     }
   }
@@ -121,6 +131,8 @@ export class StandbyWorker implements LeaderWorker {
     );
   }
 }
+
+const needsCleanup = ({ replica }: VolumeRecord) => replica?.state === 'promoted' || replica?.state === 'retired';
 
 const phaseOf = (standby: Standby | null) => `${standby?.standbyId} ${standby?.promotion !== null}`;
 

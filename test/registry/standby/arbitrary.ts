@@ -9,6 +9,9 @@ export const STANDBY_TYPES = [
   'stopStandby',
   'requestStandbyPass',
   'reportStandby',
+  'reportBacklog',
+  'limitStandby',
+  'checkpointReplica',
   'recordReplica',
   'publishReplicas',
   'retireReplicas',
@@ -32,20 +35,18 @@ export function standbyCommandFor(
   const standbyId = STANDBY_ID;
   const hidden = [...registry.records()].find(({ kind, importer }) => kind === 'snapshot' && importer)?.id ?? volume;
   const ids = registry.replicas().map(({ id }) => id);
+  const report = {
+    ...{ standbyId, clusterId: 'primary', applied: null, problem: null, newestRun: null },
+    ...{ isWaiting: flag, finishedPass: 1, isRecorded: flag },
+  };
   const fields = {
     followStandby: { standby: DEFINITION },
     stopStandby: { standbyId, removesReplicas: flag },
     requestStandbyPass: { standbyId },
-    reportStandby: {
-      standbyId,
-      clusterId: 'primary',
-      applied: null,
-      problem: null,
-      newestRun: null,
-      isWaiting: flag,
-      finishedPass: 1,
-      isRecorded: flag,
-    },
+    reportStandby: report,
+    reportBacklog: { ...report, backlog: { groups: [], moreGroups: volume, updatedPass: 1 } },
+    limitStandby: { standbyId, bytesPerSecond: flag ? volume : null },
+    checkpointReplica: { standbyId, id: hidden, replica: replicaOf(name, 1), copied: { offsetBytes: 1, dataBytes: 1 } },
     recordReplica: { standbyId, id: hidden, replica: replicaOf(name, 1) },
     publishReplicas: { standbyId, ids: [hidden], expected: ids },
     retireReplicas: { standbyId, ids },

@@ -3,7 +3,7 @@ import { LayeredSource } from '../../../../src/backup/create/layers/source.ts';
 import { DATA, UNCHANGED } from '../../../../src/backup/layers/format.ts';
 import { References } from '../../../../src/backup/prune/references.ts';
 import { HiddenVolume } from '../../../../src/backup/volumes/hidden-volume.ts';
-import { Follower } from '../../../../src/services/standby/follower/follower.ts';
+import { Transfers } from '../../../../src/services/standby/follower/transfers.ts';
 import { StandbyWorker } from '../../../../src/services/standby/worker.ts';
 import { type ModelBug, replace } from '../planting.ts';
 
@@ -14,8 +14,8 @@ export const STANDBY_BUGS: readonly ModelBug[] = [
     seed: 1,
     caughtBy: 'one-instant',
     plant: () =>
-      replace(Follower.prototype, Follower.prototype['apply'], (original, plan, ...rest) =>
-        original({ ...plan, groups: plan.groups.flat().map((member) => [member]) }, ...rest),
+      replace(Transfers.prototype, Transfers.prototype.schedule, (original, workload, ...rest) =>
+        original({ ...workload, groups: workload.groups.flat().map((member) => [member]) }, ...rest),
       ),
   },
   {
@@ -24,13 +24,13 @@ export const STANDBY_BUGS: readonly ModelBug[] = [
     seed: 4,
     caughtBy: 'never-older',
     plant: () =>
-      replace(Follower.prototype, Follower.prototype['apply'], async (original, plan, standby, replicas) => {
-        const problem = await original(plan, standby, replicas);
-        for (const { header } of plan.groups.flat()) {
+      replace(Transfers.prototype, Transfers.prototype['run'], async function (original, group) {
+        await original(group);
+        const { replicas } = this['copies'];
+        for (const { header } of group) {
           const own = replicas.get(header.volumeId);
           if (own) replicas.set(header.volumeId, { ...own, snapshotId: Number(header.snapshotId) });
         }
-        return problem;
       }),
   },
   {

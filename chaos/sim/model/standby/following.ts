@@ -130,7 +130,7 @@ export async function whileSuspended(site: Site, kind: string, meanwhile: (proce
     return true;
   };
   await startRun(pair.primary);
-  await site.passUntil(() => caught.length > 0, kind === STANDBY_JOB.name ? 12_000 : 3000);
+  await site.passUntil(() => caught.length > 0, kind === STANDBY_JOB.name ? 22_000 : 3000);
   pair.trap = null;
   const [process] = caught;
   if (process === undefined) return false;

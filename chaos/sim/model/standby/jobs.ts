@@ -13,7 +13,7 @@ import { BACKUP_JOB } from '../../../../src/services/backups/methods.ts';
 import { BackupProcesses } from '../../../../src/services/backups/processes.ts';
 import { BACKUP_WORKER_JOB } from '../../../../src/services/schedules/backups/methods.ts';
 import { Follower } from '../../../../src/services/standby/follower/follower.ts';
-import { STANDBY_JOB } from '../../../../src/services/standby/methods.ts';
+import { type Link, STANDBY_JOB } from '../../../../src/services/standby/methods.ts';
 import { BackupProcess, type Session } from '../backups/process.ts';
 import { serveTasks } from '../backups/workers.ts';
 import type { Node } from '../cluster/node.ts';
@@ -55,6 +55,7 @@ export class JobProcess extends BackupProcess {
     const { site } = this;
     if (site.pair.trap?.(this, request)) this.suspended = Promise.withResolvers();
     await this.suspended?.promise;
+    if (site.intercept !== null) await site.intercept(this, request);
     const isToTarget = /^(read|write|stat|list|remove) /.test(request);
     if (isToTarget && this.failsOnce) {
       this.failsOnce = false;
@@ -142,9 +143,8 @@ function serversOf(process: JobProcess): Record<string, JobServer> {
         const request: typeof job.request = (method, ...rest) =>
           process.gate(method).then(() => job.request(method, ...rest));
         const onProgress = () => job.notifyProgress('progressed', {});
-        const follower = new Follower({ ...context, onProgress, request, clusterId });
-        for (let state = await request('nextPass', {}); state !== null; state = await request('nextPass', {}))
-          await request('finishPass', await follower.pass(state));
+        const link: Link = { bytesPerSecond: null, throttledMs: 0, inFlow: (_, send) => send() };
+        await new Follower({ ...context, onProgress, request, link, clusterId, checkTarget: async () => {} }).run();
       }),
     ),
   };

@@ -2,7 +2,7 @@
 
 import { LayeredSource } from '../../../../src/backup/create/layers/source.ts';
 import { FOLLOWED } from '../../../../src/backup/target/format.ts';
-import { ArchipelagoError, Prng } from '../../../../src/base/index.ts';
+import { ArchipelagoError, Prng, pause } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { BACKUP_WORKER_JOB } from '../../../../src/services/schedules/backups/methods.ts';
 import { STANDBY_JOB } from '../../../../src/services/standby/methods.ts';
@@ -32,7 +32,9 @@ import {
 import { type JobProcess, killNode, simulateJobs } from './jobs.ts';
 import { disaster, plannedSwitch, reverse, startSite } from './promotion.ts';
 import { Pair, SCHEDULE, type Site } from './sites.ts';
-import { create, label, remove, rename, resize, write } from './volumes.ts';
+import { create, label, MAX_VOLUMES, remove, rename, resize, write } from './volumes.ts';
+
+type Step = (seed: number, perform: () => Promise<unknown>) => Promise<void>;
 
 const STEPS = 26;
 const OPENING = ['open', 'runs'];
@@ -96,6 +98,23 @@ async function outage(site: Site): Promise<void> {
   endOutage(site);
 }
 
+/** The copy of a new volume takes several checkpoints, and is interrupted after one of them. */
+async function slowFirstCopy(primary: Site): Promise<void> {
+  const { secondary: site, isFollowing } = primary.pair;
+  if (!isFollowing) return;
+  if (primary.volumes.size >= MAX_VOLUMES) await removeAny(primary);
+  site.note('slow link');
+  site.intercept = ({ host }, request) => request.startsWith('read chunks') && pause(host.clock, 3000);
+  await create(primary);
+  await runSchedule(primary);
+  const hasPartial = () => site.registry.replicas().some(({ replica }) => replica.state === 'partial');
+  if (await site.passUntil(hasPartial, 40_000)) site.count('partial replica');
+  await site.pick([resize, write, write, removeBackups])!(primary);
+  await runSchedule(primary);
+  await site.pick([() => restart(site, site.cluster.log.leader!), () => elect(site)])!();
+  site.intercept = null;
+}
+
 /** Each receives the primary. */
 const OPERATIONS: readonly Operation[] = [
   { name: 'open', weight: 0, perform: open },
@@ -113,6 +132,7 @@ const OPERATIONS: readonly Operation[] = [
   { name: 'outage', weight: 1, perform: (site: Site) => outage(anySite(site)) },
   { name: 'suspend follower', weight: 6, perform: ({ pair }: Site) => suspend(pair.secondary, STANDBY_JOB.name) },
   { name: 'suspend worker', weight: 3, perform: (site: Site) => suspend(site, BACKUP_WORKER_JOB.name) },
+  { name: 'slow first copy', weight: 2, perform: slowFirstCopy },
   { name: 'drill', weight: 2, perform: ({ pair }: Site) => drill(pair) },
   { name: 'catch up', weight: 1.5, perform: ({ pair }: Site) => catchUp(pair) },
   { name: 'disaster', weight: 2.5, perform: ({ pair }: Site) => disaster(pair) },
@@ -120,7 +140,7 @@ const OPERATIONS: readonly Operation[] = [
   { name: 'reverse', weight: 7, perform: ({ pair }: Site) => reverse(pair) },
 ];
 
-function standbyPlanOf(seed: number): Plan {
+export function standbyPlanOf(seed: number): Plan {
   const plan = planOf(seed, OPERATIONS, OPENING);
   return { ...plan, level: LATEST_LEVEL, steps: plan.steps.slice(0, STEPS) };
 }
@@ -165,13 +185,17 @@ function watchCrashes(pair: Pair): () => void {
   });
 }
 
-async function execute(plan: Plan): Promise<Execution> {
+/** Runs `work` with two new sites. After each step, it checks the replicas of both. */
+export async function withSites(
+  plan: Plan,
+  work: (pair: Pair, step: Step, watches: readonly ReplicaWatch[]) => Promise<void>,
+): Promise<Execution> {
   const pair = new Pair(plan);
   const { sites } = pair;
   const [first, second] = sites;
   const undo = [makeDeterministic(), simulateJobs(pair), countLayers(pair), watchCrashes(pair)];
   const watches = [new ReplicaWatch(first, second), new ReplicaWatch(second, first)];
-  const step = async (seed: number, perform: () => Promise<unknown>) => {
+  const step: Step = async (seed, perform) => {
     for (const site of sites) site.random = new Prng(seed + sites.indexOf(site));
     await perform();
     for (const watch of watches) await watch.checkData();
@@ -185,10 +209,7 @@ async function execute(plan: Plan): Promise<Execution> {
       await startSite(site);
       await raiseLevel(site);
     }
-    // A reduction may have dropped the opening.
-    if (plan.steps[0]?.operation.perform !== open) return { run: first, error: null };
-    for (const { operation, seed } of plan.steps) await step(seed, () => operation.perform(pair.primary));
-    await step(0, () => finish(pair, watches));
+    await work(pair, step, watches);
     return { run: first, error: null };
   } catch (error) {
     return { run: first, error: (pair.failure ?? error) as Error };
@@ -197,5 +218,13 @@ async function execute(plan: Plan): Promise<Execution> {
     for (const each of undo) each();
   }
 }
+
+const execute = (plan: Plan) =>
+  withSites(plan, async (pair, step, watches) => {
+    // A reduction may have dropped the opening.
+    if (plan.steps[0]?.operation.perform !== open) return;
+    for (const { operation, seed } of plan.steps) await step(seed, () => operation.perform(pair.primary));
+    await step(0, () => finish(pair, watches));
+  });
 
 export const MODEL_STANDBY = modelScenario('model-standby', standbyPlanOf, STANDBY_BUGS, execute);

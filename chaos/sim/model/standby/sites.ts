@@ -43,6 +43,8 @@ export class Site extends Run {
   readonly processes = new Set<JobProcess>();
   /** While the target is unreachable, requests either fail or wait for its return. */
   outage: { readonly fails: boolean; readonly end: PromiseWithResolvers<void> } | null = null;
+  /** Precedes each request of its job processes, as a slow link or a full store would. */
+  intercept: ((process: JobProcess, request: string) => unknown) | null = null;
   /** By `startedAt`, which is ahead of the clock if runs follow each other within a second. */
   readonly runStartsMs = new Map<string | undefined, number>();
   /** The start of its time as the primary. */

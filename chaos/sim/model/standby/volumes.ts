@@ -8,7 +8,7 @@ import { CHUNK_BYTES, emptyImage, resized, SIZES, sectorsOf, store, windowsOf } 
 import type { Site, Volume } from './sites.ts';
 
 export const COVERED = { site: 'mirror' };
-const MAX_VOLUMES = 4;
+export const MAX_VOLUMES = 4;
 const GROUPS = ['db', 'db', 'db', 'web', null];
 const LENGTHS = [...Array<number>(8).fill(PAGE_BYTES), SECTOR_BYTES, 3 * PAGE_BYTES, 9 * PAGE_BYTES, CHUNK_BYTES];
 
@@ -22,7 +22,14 @@ export function addVolume(site: Site, id: VolumeId, image: Volume['image']): Vol
 /** Most volumes start full, because only then their changes go into layers. */
 export async function create(site: Site): Promise<void> {
   if (site.volumes.size >= MAX_VOLUMES) return;
-  const [name, size, vm] = [`v${site.uniqueNumber()}`, site.pick(SIZES)!, site.pick(GROUPS)];
+  await createAs(site, { name: `v${site.uniqueNumber()}`, size: site.pick(SIZES)!, vm: site.pick(GROUPS) });
+}
+
+/** `share` is the chance of each window to be written. */
+export async function createAs(
+  site: Site,
+  { name, size, vm, share = 0.85 }: { name: string; size: number; vm?: string | null | undefined; share?: number },
+): Promise<void> {
   const body = {
     name,
     size,
@@ -34,7 +41,7 @@ export async function create(site: Site): Promise<void> {
     const { id } = await site.succeed(site.anyNode().admin.request('createVolume', { body }));
     site.remark(`id ${id}`);
     const volume = addVolume(site, Number(id) as VolumeId, emptyImage(size));
-    const windows = windowsOf(volume.image).filter(() => site.random.chance(0.85));
+    const windows = windowsOf(volume.image).filter(() => site.random.chance(share));
     const value = site.uniqueNumber();
     await apply(
       site,

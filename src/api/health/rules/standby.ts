@@ -1,6 +1,7 @@
 /** The health rules for a standby, and for a primary whose standby was promoted. */
 import { plural } from '../../../base/index.ts';
 import type { StandbySummary } from '../../standby.ts';
+import { describeBehind } from '../../text/late-groups.ts';
 import type { HealthFacts } from '../facts.ts';
 import { argumentOf, problemOf, type RuleResults, sentenceOf, subjectOf } from '../problem.ts';
 
@@ -21,7 +22,7 @@ export function checkStandby({ standby, schedules, dormantScheduleIds = [] }: He
   ];
 }
 
-function checkFollowing({ schedule, problem, lagging, appliedRunAt }: StandbySummary): RuleResults {
+function checkFollowing({ schedule, problem, lagging, appliedRunAt, behind }: StandbySummary): RuleResults {
   return [
     problem !== null && {
       code: 'standby-failing',
@@ -31,9 +32,10 @@ function checkFollowing({ schedule, problem, lagging, appliedRunAt }: StandbySum
     lagging && {
       code: 'standby-lagging',
       message:
-        appliedRunAt === null
+        (appliedRunAt === null
           ? `The standby has not applied a whole run of schedule ${schedule} yet.`
-          : `The standby has applied no run of schedule ${schedule} since that of ${appliedRunAt}.`,
+          : `The standby has applied no whole run of schedule ${schedule} since that of ${appliedRunAt}.`) +
+        (behind ? ` ${describeBehind(behind)}.${behind.othersCurrent ? ' All others are up to date.' : ''}` : ''),
       hint: "Check `archipelago standby status` here, and the schedule's runs at the primary.",
     },
   ];

@@ -28,7 +28,8 @@ export function promoteCommand(): LeafCommand<PromoteOptions> {
     usage: 'promote',
     summary: 'Stop following, and create writable volumes with their names and settings',
     details:
-      'It first applies what the target has, unless that is unreachable. It copies no data, and stops no guest at ' +
+      'It first applies what the target has, unless that is unreachable. Without --run, it omits a volume whose ' +
+      'first copy takes long, and names it. It copies no data, and stops no guest at ' +
       'the primary. In a failback, the old volumes keep their data under other names, and refuse writers. It ' +
       'lists the definitions, devices and claims that need an update. After a conflict, it exits with status 1, ' +
       'and a repetition creates the remaining volumes.',
@@ -50,7 +51,7 @@ export function promoteCommand(): LeafCommand<PromoteOptions> {
         throw new ArchipelagoError('invalid-argument', 'a promotion ends the following for good', {
           hint: 'confirm it with --yes',
         });
-      const current = isFollowing && sync ? await catchUp(call) : view;
+      const current = isFollowing && sync ? await catchUp(call, view) : view;
       if (isFollowing && !yes) await askToPromote(current);
       const result = await call.api('promoteStandby', { body: { dryRun, run, acceptLoss, force, reuse } });
       if (isFollowing && current.problem)
@@ -61,9 +62,11 @@ export function promoteCommand(): LeafCommand<PromoteOptions> {
   };
 }
 
-function catchUp({ api, asJson }: CommandContext<PromoteOptions>): Promise<StandbyView> {
+function catchUp({ api, asJson, options }: CommandContext<PromoteOptions>, view: StandbyView): Promise<StandbyView> {
   if (!asJson) process.stderr.write('Applying what the target has; --no-sync skips that.\n');
-  return api('syncStandby');
+  // Without a whole run, the promotion would be refused. An older node, which has no limit, refuses the query.
+  const mayOmit = options.run === undefined && (view.appliedRun !== null || options.iAcceptLoss);
+  return api('syncStandby', { query: mayOmit && view.bytesPerSecond !== undefined ? { skipFirstCopies: true } : {} });
 }
 
 async function askToPromote(view: StandbyView): Promise<void> {

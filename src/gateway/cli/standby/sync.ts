@@ -1,5 +1,6 @@
 /** `archipelago standby sync`. */
 
+import { describeBehind } from '../../../api/text/late-groups.ts';
 import { warn } from '../../../terminal/output.ts';
 import type { LeafCommand } from '../leaf.ts';
 import { statusText } from './status.ts';
@@ -14,7 +15,8 @@ export function syncCommand(): LeafCommand<object> {
     examples: ['standby sync'],
     async run({ api }) {
       const view = await api('syncStandby');
-      warn(view.warnings);
+      // The primary may still be sending a volume.
+      warn(view.behind && !view.lagging ? [...view.warnings, describeBehind(view.behind)] : view.warnings);
       const ok = view.problem === null && (view.state !== 'following' || view.appliedRun !== null);
       return { json: view, text: statusText(view), exitStatus: ok ? 0 : 1 };
     },

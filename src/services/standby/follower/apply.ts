@@ -1,31 +1,40 @@
 /** Applies the backups of one group. Its replicas change together, and an interruption leaves the previous ones. */
 import { runIdOf } from '../../../backup/history/timeline.ts';
-import { contentDigestOf, readStoredManifest, type StoredManifest } from '../../../backup/manifest.ts';
+import { IndexReader } from '../../../backup/layers/index-reader.ts';
+import { contentDigestOf, openManifest, readStoredManifest, type StoredManifest } from '../../../backup/manifest.ts';
 import { noSuchBackup } from '../../../backup/target/errors.ts';
 import { openDifferences } from '../../../backup/volumes/differences.ts';
-import { type KnownContent, withHiddenVolume } from '../../../backup/volumes/hidden-volume.ts';
+import { type HiddenVolume, type KnownContent, withHiddenVolume } from '../../../backup/volumes/hidden-volume.ts';
+import type { StoredDisk } from '../../../backup/volumes/reading.ts';
 import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
 import type { Replica, Standby } from '../../../registry/index.ts';
 import type { FollowerContext, ReplicaState } from '../methods.ts';
-import type { Member } from './plan.ts';
-import { familyOf, isIntact, withSeed } from './seeds.ts';
+import { type Copied, fillInSegments, openPartial, withChunkIndex } from './checkpoints.ts';
+import type { LocalCopies } from './local-copies.ts';
+import type { Group, Member } from './plan.ts';
+import { familyOf, isIntact, type Seed, seedOf, withSeed } from './seeds.ts';
 
 /** A merge may take as long as the transfer before it, and at least this long. */
 const MIN_MERGE_MS = 10_000;
 
 interface Update extends Member {
   readonly manifest: StoredManifest;
-  readonly replica: Omit<Replica, 'state'>;
+  readonly replica: Omit<Replica, 'state' | 'copied'>;
 }
 
-/** `replicas` are the current ones by the ids of their volumes, and are kept up to date. */
-export async function applyGroup(
-  group: readonly Member[],
-  { standbyId, schedule }: Standby,
-  replicas: Map<string, ReplicaState>,
-  context: FollowerContext,
-): Promise<void> {
+export interface Application {
+  readonly standby: Standby;
+  /** Is kept up to date. */
+  readonly copies: LocalCopies;
+  readonly takesCheckpoints: boolean;
+  /** Receives the data of a member that is not stored yet. */
+  onRemaining(member: Member, bytes: number): void;
+}
+
+export async function applyGroup(group: Group, application: Application, context: FollowerContext): Promise<void> {
   const { request } = context;
+  const { standbyId, schedule } = application.standby;
+  const { replicas, partials } = application.copies;
   const changed: Update[] = [];
   const unchanged = new Map<Update, VolumeId>();
   for (const member of group) {
@@ -37,24 +46,26 @@ export async function applyGroup(
   const expected = group.flatMap(({ description }) => replicas.get(description.id)?.id ?? []);
   const record = ({ replica }: Update, id: VolumeId) =>
     request('propose', { type: 'recordReplica', standbyId, id, replica });
-  const remember = ({ replica: { settings: _, ...replica }, header }: Update, id: VolumeId) =>
-    replicas.set(replica.volumeId, {
-      ...replica,
-      id,
-      state: 'current',
-      blockSizeBytes: header.blockSize,
-      isUsable: true,
-    });
+  const remember = (update: Update, id: VolumeId) => replicas.set(update.replica.volumeId, stateOf(update, id));
+  for (const update of unchanged.keys()) application.onRemaining(update, 0);
   // A hidden snapshot lasts only as long as its session.
   const stage = async (ids: readonly VolumeId[]): Promise<void> => {
     const update = changed[ids.length];
-    if (update !== undefined)
-      return withSnapshot(update, replicas, context, (id) => record(update, id).then(() => stage([...ids, id])));
+    if (update !== undefined) {
+      const mustLast = update !== changed.at(-1);
+      const proceed = (id: VolumeId) => record(update, id).then(() => stage([...ids, id]));
+      return withSnapshot(update, { ...application, mustLast }, context, proceed);
+    }
     await request('propose', { type: 'publishReplicas', standbyId, ids, expected });
     for (const [place, id] of ids.entries()) remember(changed[place]!, id);
+    for (const { replica } of changed) partials.delete(replica.volumeId);
   };
   if (changed.length > 0) await stage([]);
   for (const [update, id] of unchanged) await record(update, id).then(() => remember(update, id));
+}
+
+function stateOf({ replica: { settings, ...replica }, header }: Update, id: VolumeId): ReplicaState {
+  return { ...replica, id, name: settings.name, state: 'current', blockSizeBytes: header.blockSize, isUsable: true };
 }
 
 async function readUpdate(
@@ -78,33 +89,86 @@ async function readUpdate(
   return { header, description, manifest, replica: { ...source, ...data, settings } };
 }
 
-/** Runs `work` with a hidden snapshot that has the data of the backup. */
-function withSnapshot(
+/** Runs `work` with a hidden snapshot that has the data of the backup. `mustLast` is that of `fillInSegments`. */
+async function withSnapshot(
   update: Update,
-  replicas: ReadonlyMap<string, ReplicaState>,
+  application: Application & { readonly mustLast: boolean },
   context: FollowerContext,
   work: (id: VolumeId) => Promise<void>,
 ): Promise<void> {
-  const { header, description, manifest, replica } = update;
-  return withSeed(update, replicas, context, async (seed) => {
-    const { present, wanted } = await openDifferences(seed?.manifest ?? null, manifest, context);
-    const known: KnownContent = new Map(present && [[present.header.chunkSize, Promise.resolve(present)]]);
-    const source = seed && { snapshotId: seed.snapshotId };
-    const staging = { source, hasOrigin: false, image: description.image, lastForeignId: replica.snapshotId };
-    const body = { name: description.name, size: header.size, blockSize: header.blockSize, staging };
-    return withHiddenVolume(
-      body,
-      context,
-      async (hidden) => {
-        const startedMs = context.clock.nowMs();
-        await hidden.fill(wanted, false);
-        // Any other seed stays, so a merge would free nothing.
-        if (seed?.isSuperseded) await hidden.merge(header, Math.max(MIN_MERGE_MS, context.clock.nowMs() - startedMs));
-        const { snapshotId } = await hidden.snapshot();
-        await hidden.complete();
-        await work(Number(snapshotId) as VolumeId);
-      },
-      known,
+  const { standby, copies, takesCheckpoints, mustLast } = application;
+  const { header, manifest, replica } = update;
+  const { clock } = context;
+  const inVolume = (start: Start, own: FollowerContext, fill: (hidden: HiddenVolume) => Promise<void>) =>
+    withStagedVolume(update, start, withProgress(update, application, own), async (hidden) => {
+      await fill(hidden);
+      const { snapshotId } = await hidden.snapshot();
+      await hidden.complete();
+      await work(Number(snapshotId) as VolumeId);
+    });
+  const copyWhole = async (start: Start, fromBytes: number) => {
+    const wanted = await openManifest(manifest, new IndexReader(context));
+    const checkpoint = async (hidden: HiddenVolume, copied: Copied) => {
+      const id = Number((await hidden.snapshot()).snapshotId) as VolumeId;
+      await context.request('propose', {
+        type: 'checkpointReplica',
+        standbyId: standby.standbyId,
+        id,
+        replica,
+        copied,
+      });
+      copies.partials.set(replica.volumeId, { ...stateOf(update, id), state: 'partial', copied });
+    };
+    await inVolume(start, withChunkIndex(context, wanted), (hidden) =>
+      fillInSegments(hidden, wanted, {
+        clock,
+        fromBytes,
+        mustLast,
+        checkpoint: (copied) => checkpoint(hidden, copied),
+      }),
     );
+  };
+  const partial = copies.partials.get(replica.volumeId);
+  const resumed = await seedOf(partial, header, context);
+  if (resumed !== null) {
+    const present = await openPartial(resumed.manifest, partial!.copied!, context);
+    return copyWhole({ seed: resumed, present }, partial!.copied!.offsetBytes);
+  }
+  return withSeed(update, copies.replicas, context, async (seed) => {
+    if (seed === null && takesCheckpoints) return copyWhole({ seed, present: null }, 0);
+    const { present, wanted } = await openDifferences(seed?.manifest ?? null, manifest, context);
+    return inVolume({ seed, present }, context, async (hidden) => {
+      const startedMs = clock.nowMs();
+      await hidden.fill(wanted, false);
+      // Any other seed stays, so a merge would free nothing.
+      if (seed?.isSuperseded) await hidden.merge(header, Math.max(MIN_MERGE_MS, clock.nowMs() - startedMs));
+    });
   });
+}
+
+/** What a hidden volume is cloned from, and its content if that is known. */
+interface Start {
+  readonly seed: Seed | null;
+  readonly present: StoredDisk | null;
+}
+
+function withStagedVolume(
+  { header, description, replica }: Update,
+  { seed, present }: Start,
+  context: FollowerContext,
+  work: (hidden: HiddenVolume) => Promise<void>,
+): Promise<void> {
+  const known: KnownContent = new Map(present && [[present.header.chunkSize, Promise.resolve(present)]]);
+  const source = seed && { snapshotId: seed.snapshotId };
+  const staging = { source, hasOrigin: false, image: description.image, lastForeignId: replica.snapshotId };
+  const body = { name: description.name, size: header.size, blockSize: header.blockSize, staging };
+  return withHiddenVolume(body, context, work, known);
+}
+
+function withProgress(member: Member, { onRemaining }: Application, context: FollowerContext): FollowerContext {
+  const onProgress: FollowerContext['onProgress'] = (progress) => {
+    if (progress.totalBytes !== null) onRemaining(member, progress.totalBytes - progress.doneBytes);
+    context.onProgress?.(progress);
+  };
+  return { ...context, onProgress };
 }

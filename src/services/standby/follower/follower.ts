@@ -1,140 +1,156 @@
-/** One pass over the target: it applies what is new, or records the promotion. Every step can be repeated. */
-import { listHeaders } from '../../../backup/history/list.ts';
+/**
+ * Follows a target in passes. A pass compares the plan with the replicas, queues the transfers of the groups that are
+ * due, and reports. It waits for no transfer, so a slow group delays no other. Every step can be repeated.
+ */
 import { runIdOf } from '../../../backup/history/timeline.ts';
-import { runsOf } from '../../../backup/site/runs.ts';
 import { listPromotions, pinRuns, recordPromotion, scheduleKeyOf } from '../../../backup/standby-marks.ts';
 import { hasCode } from '../../../backup/target/errors.ts';
-import { sha256 } from '../../../backup/target/format.ts';
-import { ArchipelagoError, type ErrorBody, forEachBounded } from '../../../base/index.ts';
+import type { ErrorBody } from '../../../base/index.ts';
 import type { Standby } from '../../../registry/index.ts';
-import type { FollowerContext, PassReport, PassState, ReplicaState } from '../methods.ts';
-import { chooseCluster } from '../source.ts';
-import { applyGroup } from './apply.ts';
-import { appliedRunOf, DAMAGE_HINT, type FollowPlan, type Member, planFollowing, shortfallOf } from './plan.ts';
-import { familyOf } from './seeds.ts';
+import type { FollowerContext, PassReport, PassState } from '../methods.ts';
+import { lateGroupsOf } from './backlog.ts';
+import { LocalCopies } from './local-copies.ts';
+import {
+  appliedRunOf,
+  dataBytesOf,
+  departedOf,
+  type FollowPlan,
+  type Group,
+  idsOf,
+  type Member,
+  shortfallOf,
+} from './plan.ts';
+import { SyncRequests } from './sync-requests.ts';
+import { PROBE_MS, type Scan, TargetWatch } from './target-watch.ts';
+import { Transfers } from './transfers.ts';
 
-const PARALLEL_GROUPS = 4;
-/** A damaged backup would otherwise be fetched again in every pass, until the next run replaces it. */
-const RETRY_DAMAGED_MS = 5 * 60_000;
-
-type Replicas = Map<string, ReplicaState>;
+/** The interval of the passes that report the progress of transfers. They send no request to the target. */
+const BUSY_PASS_MS = 3000;
 
 export class Follower {
   private readonly context: FollowerContext;
-  /** The outcome of the last pass, and what it has left in the target and in the registry. */
-  private settled: { readonly digest: string; readonly report: PassReport; readonly untilMs: number } | null = null;
+  private readonly ended = new AbortController();
+  private readonly watch: TargetWatch;
+  private readonly copies: LocalCopies;
+  private readonly transfers: Transfers;
+  private readonly requests: SyncRequests;
+  /** Each scan also renews the pins. */
+  private pinned: { readonly scan: Scan; readonly runs: string } | null = null;
 
-  constructor(context: FollowerContext) {
+  constructor(outer: FollowerContext) {
+    const context = { ...outer, signal: AbortSignal.any([outer.signal, this.ended.signal]) };
     this.context = context;
+    this.watch = new TargetWatch(context);
+    this.copies = new LocalCopies(context.request);
+    // Without this call, the next pass only comes later.
+    const hurry = () => void Promise.allSettled([context.request('hurry', {})]);
+    this.transfers = new Transfers(context, this.copies, hurry);
+    this.requests = new SyncRequests(context.clock, this.copies, this.transfers);
   }
 
-  async pass(state: PassState): Promise<PassReport> {
+  /** Resolves when the standby needs no more passes. The transfers end with it. */
+  async run(): Promise<void> {
+    const { context, copies, transfers, watch } = this;
+    const { request } = context;
+    const isRunning = (id: string) => transfers.isRunning(id);
+    try {
+      for (let waitMs = 0; ; ) {
+        const state = await copies.update(() => request('nextPass', { waitMs }), isRunning);
+        if (state === null) return;
+        const isFollowing = !state.isStopped && state.standby.promotion === null;
+        context.link.bytesPerSecond = state.standby.bytesPerSecond ?? null;
+        const report = await (isFollowing ? this.follow(state) : this.conclude(state));
+        await request('finishPass', report);
+        waitMs = Math.min(isFollowing ? watch.untilProbeMs : PROBE_MS, report.isBusy ? BUSY_PASS_MS : Infinity);
+      }
+    } finally {
+      this.ended.abort();
+    }
+  }
+
+  /** Records the promotion, and releases the pins that are no longer needed. */
+  private async conclude(state: PassState): Promise<PassReport> {
     const { standby, isStopped, replicas } = state;
-    if (!isStopped && standby.promotion === null) return this.follow(state);
-    const isRecorded = !isStopped && (await this.recordPromotion(state));
-    await this.pin(standby, isStopped ? [] : replicas);
-    return { isRecorded };
+    await this.context.checkTarget();
+    if (!isStopped) await this.recordPromotion(state);
+    await this.pin(standby, new Set(isStopped ? [] : replicas.map(({ run }) => run)));
+    return { isRecorded: !isStopped, finishedPass: standby.wantedPass };
   }
 
-  private async recordPromotion({ standby, acceptedPromotionIds }: PassState): Promise<true> {
+  private async recordPromotion({ standby, acceptedPromotionIds }: PassState): Promise<void> {
     const { target, clusterId } = this.context;
-    if (standby.promotion!.isRecorded || standby.clusterId === null) return true;
+    if (standby.promotion!.isRecorded || standby.clusterId === null) return;
     const ended = (await listPromotions(target)).filter(({ id }) => acceptedPromotionIds.includes(id));
     const scheduleKey = scheduleKeyOf(standby.clusterId, standby.schedule);
     await recordPromotion(target, { scheduleKey, id: standby.standbyId, clusterId }, ended);
-    return true;
   }
 
-  private async follow({ standby, replicas: all }: PassState): Promise<PassReport> {
-    const { context } = this;
-    const { request, clock } = context;
-    await request('noticePromotions', { marks: await listPromotions(context.target) });
-    const { headers, timeline, unreadable } = await listHeaders(context);
-    const clusterId =
-      standby.clusterId ??
-      chooseCluster(
-        runsOf(headers).map(({ view }) => view),
-        standby.schedule,
-        context.clusterId,
-      );
-    if (clusterId === null) return {};
+  private async follow(state: PassState): Promise<PassReport> {
+    const { context, copies, transfers, requests } = this;
+    const { standby, takesCheckpoints } = state;
+    transfers.expectProgress();
+    const isRequested = requests.isNew(standby);
+    const scan = await this.watch.read(standby, isRequested);
+    const { clusterId, plan } = scan;
+    if (clusterId === null) return requests.settle(standby, []);
     // The next pass gets the replicas that an earlier standby of this cluster has left.
     if (standby.clusterId === null) return { clusterId };
-    const own = headers.filter(
-      (header) => header.clusterId === clusterId && header.schedule?.name === standby.schedule,
-    );
-    const replicas: Replicas = new Map(all.map((replica) => [replica.volumeId, replica]));
-    const digest = () =>
-      sha256([...own.map(({ id }) => id), ...Array.from(replicas.values(), ({ id }) => id).sort()].join());
-    const { settled } = this;
-    const isSettled =
-      settled?.digest === digest() && clock.nowMs() < settled.untilMs && standby.wantedPass === standby.finishedPass;
-    const plan = isSettled ? null : await planFollowing(own, timeline, context);
-    const failure = plan && (await this.apply(plan, standby, replicas));
-    await this.pin(standby, replicas.values());
-    if (isSettled) return settled.report;
-    const applied = plan ? appliedRunOf(plan, replicas) : undefined;
-    const problem = failure ?? (plan ? shortfallOf(plan, applied?.run, unreadable) : undefined);
-    const report = { clusterId, applied, problem, newestRun: plan?.runs.at(-1)?.view.id };
-    const waitMs = problem ? (problem.code === 'corrupt' ? RETRY_DAMAGED_MS : 0) : Infinity;
-    this.settled = { digest: digest(), report, untilMs: clock.nowMs() + waitMs };
-    return report;
+    const { due, conflict } = await this.findDue(plan);
+    await this.updatePins(standby, scan, due);
+    const availableBytes = due.length === 0 ? null : await context.request('measureStore', {});
+    const dataBytes = dataBytesOf(plan?.groups.flat() ?? []);
+    transfers.schedule({ standby, groups: due, dataBytes, availableBytes, takesCheckpoints }, isRequested);
+    // From here on, the report shows one instant. A finished request must not come with the outcome from before it.
+    const passes = requests.settle(standby, due);
+    const isBusy = transfers.groups.length > 0;
+    const failure = conflict ?? transfers.problem;
+    if (plan === null) return { clusterId, isBusy, problem: failure, ...passes, late: { groups: [], moreGroups: 0 } };
+    const applied = appliedRunOf(plan, copies.replicas);
+    const unapplied = [...due, ...transfers.groups].filter((group) => copies.isDue(group));
+    const problem = failure ?? (unapplied.length > 0 ? undefined : shortfallOf(plan, applied?.run, scan.unreadable));
+    const late = lateGroupsOf(plan, copies.replicas, (id) => transfers.statusOf(id));
+    if (conflict === undefined) await this.retireUnneeded(standby, plan, unapplied, applied?.run);
+    await this.updatePins(standby, scan, due);
+    return { clusterId, applied, problem, newestRun: plan.runs.at(-1)!.view.id, isBusy, ...passes, late };
   }
 
-  /** Returns the first error. It does not keep the other groups from being applied. */
-  private async apply(
-    { groups, coveredIds }: FollowPlan,
-    standby: Standby,
-    replicas: Replicas,
-  ): Promise<ErrorBody | null> {
-    const { context } = this;
-    const successors = await context.request('findSuccessors', {});
+  private async findDue(plan: FollowPlan | null): Promise<{ due: Group[]; conflict?: ErrorBody | undefined }> {
+    if (!plan?.groups.some((group) => this.copies.isDue(group))) return { due: [] };
+    const successors = await this.context.request('findSuccessors', {});
     const isOutdated = ({ description }: Member) => Object.hasOwn(successors, description.id);
-    const outdated = groups.flat().find(isOutdated);
-    const due = groups.filter((group) => isDue(group, replicas) && !group.some(isOutdated));
-    const runs = due.flat().map(({ header }) => ({ run: runIdOf(header)! }));
-    if (runs.length > 0) await this.pin(standby, [...replicas.values(), ...runs]);
-    let problem = outdated ? outdatedError(outdated.description.name, successors[outdated.description.id]!) : null;
-    // The first clone of each origin lends its blocks to the others.
-    const families = new Set(Array.from(replicas.values(), ({ family }) => family));
-    const { first = [], rest = [] } = Object.groupBy(due, ([member]) => {
-      const family = familyOf(member!.description);
-      if (families.has(family)) return 'rest';
-      families.add(family);
-      return 'first';
-    });
-    for (const some of [first, rest]) {
-      await forEachBounded(some, PARALLEL_GROUPS, (group) =>
-        applyGroup(group, standby, replicas, context).catch((cause: unknown) => {
-          context.signal.throwIfAborted();
-          const { code, message, hint } = ArchipelagoError.from(cause, 'applying a backup');
-          const { name } = group[0]!.description;
-          problem ??= { code, message: `volume '${name}': ${message}`, hint: code === 'corrupt' ? DAMAGE_HINT : hint };
-        }),
-      );
-    }
-    // The replicas of a group that has failed still need their departed peers.
-    if (problem !== null || coveredIds.size === 0) return problem;
-    for (const { id, volumeId } of [...replicas.values()].filter(({ volumeId }) => !coveredIds.has(volumeId))) {
-      await context.request('propose', { type: 'retireReplicas', standbyId: standby.standbyId, ids: [id] });
-      replicas.delete(volumeId);
-    }
-    return null;
+    const outdated = plan.groups.flat().find(isOutdated)?.description;
+    return {
+      due: plan.groups.filter((group) => this.copies.isDue(group) && !group.some(isOutdated)),
+      conflict: outdated && outdatedError(outdated.name, successors[outdated.id]!),
+    };
   }
 
-  private async pin({ standbyId }: Standby, users: Iterable<{ readonly run: string }>): Promise<void> {
-    await pinRuns(standbyId, new Set(Array.from(users, ({ run }) => run)), this.context).catch((error: unknown) => {
+  private async retireUnneeded(standby: Standby, plan: FollowPlan, unapplied: Group[], appliedRun?: string) {
+    const { copies } = this;
+    if (plan.coveredIds.size === 0) return;
+    const busyIds = new Set(unapplied.flatMap(idsOf));
+    const isObsolete = (id: string) => !busyIds.has(id) && (copies.replicas.has(id) || !plan.coveredIds.has(id));
+    await copies.retire('replicas', departedOf(plan, copies.replicas, busyIds, appliedRun), standby);
+    await copies.retire('partials', [...copies.partials.keys()].filter(isObsolete), standby);
+  }
+
+  private async updatePins(standby: Standby, scan: Scan, due: readonly Group[]): Promise<void> {
+    const { replicas, partials } = this.copies;
+    const runs = new Set([
+      ...[...replicas.values(), ...partials.values()].map(({ run }) => run),
+      ...[...due, ...this.transfers.groups].flat().map(({ header }) => runIdOf(header)!),
+    ]);
+    const pinned = { scan, runs: [...runs].sort().join() };
+    if (this.pinned?.scan !== scan || this.pinned.runs !== pinned.runs) await this.pin(standby, runs);
+    this.pinned = pinned;
+  }
+
+  private async pin({ standbyId }: Standby, runs: ReadonlySet<string>): Promise<void> {
+    await pinRuns(standbyId, runs, this.context).catch((error: unknown) => {
       // A pin only saves fetching all data again.
       if (!hasCode(error, 'no-space')) throw error;
     });
   }
-}
-
-/** A replica never returns to older data, also if its backup is removed from the target. */
-function isDue(group: readonly Member[], replicas: Replicas): boolean {
-  const pairs = group.map(({ header }) => ({ header, own: replicas.get(header.volumeId) }));
-  if (pairs.some(({ header, own }) => own !== undefined && own.snapshotId > Number(header.snapshotId))) return false;
-  return pairs.some(({ header, own }) => own?.backup !== header.id || !own.isUsable);
 }
 
 /** Right after a failback, the newest run of the other site is still the one from before its loss. */

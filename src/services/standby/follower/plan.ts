@@ -12,10 +12,7 @@ import { describeBackup } from '../../../backup/volumes/items.ts';
 import { ArchipelagoError, DAY_MS, type ErrorBody } from '../../../base/index.ts';
 import { scheduleDefinition } from '../../../registry/index.ts';
 import { nextMatchMs } from '../../schedules/cron.ts';
-import type { PassReport, ReplicaState } from '../methods.ts';
-
-/** An election at either site may take this long. */
-const MIN_ALLOWED_LAG_MS = 5 * 60_000;
+import { MIN_ALLOWED_LAG_MS, type PassReport, type ReplicaState } from '../methods.ts';
 
 export const DAMAGE_HINT = 'run `archipelago backup verify` at the primary, and then its schedule';
 
@@ -24,9 +21,15 @@ export interface Member {
   readonly description: VolumeDescription;
 }
 
+/** The backups of one instant. */
+export type Group = readonly Member[];
+
+export const idsOf = (group: Group) => group.map(({ header }) => header.volumeId);
+
+export const dataBytesOf = (group: Group) => group.reduce((sum, { header }) => sum + header.dataBytes, 0);
+
 export interface FollowPlan {
-  /** Each has the backups of one instant. */
-  readonly groups: readonly (readonly Member[])[];
+  readonly groups: readonly Group[];
   /** The volumes that the newest run covers, and those that still belong to the newest whole one. */
   readonly coveredIds: ReadonlySet<string>;
   /** Oldest first. They have only the backups of whole groups. */
@@ -71,6 +74,31 @@ function departedMembers(runs: readonly Run[], coveredIds: ReadonlySet<string>, 
     .map((header) => ({ header, description: describeBackup(header) }));
 }
 
+/**
+ * Returns the volumes that have left the schedule, and whose replicas are no longer needed. Until then, one may be the
+ * peer of an outdated replica, or the only copy of data that has moved to a new volume.
+ */
+export function departedOf(
+  { coveredIds, runs }: FollowPlan,
+  replicas: ReadonlyMap<string, ReplicaState>,
+  unappliedIds: ReadonlySet<string>,
+  appliedRun: string | undefined,
+): string[] {
+  const { departed = [], covered = [] } = Object.groupBy(replicas.values(), ({ volumeId }) =>
+    coveredIds.has(volumeId) ? 'covered' : 'departed',
+  );
+  const applied = runs.find(({ view }) => view.id === appliedRun)?.manifests.filter(isVolumeBackup) ?? [];
+  const isPassed = (own: ReplicaState) =>
+    applied.length > 0 &&
+    applied.every(({ volumeId, snapshotId }) => volumeId !== own.volumeId && Number(snapshotId) > own.snapshotId);
+  // A promotion must give the name to its new holder.
+  const isReplaced = (own: ReplicaState) =>
+    covered.some(({ name }) => name === own.name) && !covered.some(({ volumeId }) => unappliedIds.has(volumeId));
+  return departed
+    .filter((own) => !unappliedIds.has(own.volumeId) && (unappliedIds.size === 0 || isPassed(own) || isReplaced(own)))
+    .map(({ volumeId }) => volumeId);
+}
+
 /** Says why the newest finished run is not the applied one, although every group of the plan was applied. */
 export function shortfallOf(
   { runs }: FollowPlan,
@@ -81,6 +109,8 @@ export function shortfallOf(
   if (view === undefined || view.id === appliedRun) return undefined;
   const hint = `see \`archipelago schedule info ${view.schedule!.name}\` at the primary`;
   if (view.volumes === 0) return { code: 'not-found', message: `run ${view.id} covers no volumes`, hint };
+  // The primary is still sending those volumes, which only makes their groups late.
+  if (view.busyVolumes && view.backups + view.busyVolumes >= view.volumes && unreadable.length === 0) return undefined;
   const message = `run ${view.id} lacks a usable backup of some volumes`;
   const [first] = unreadable;
   if (first === undefined) return { code: 'not-found', message, hint };

@@ -24,6 +24,21 @@ export async function isIntact({ id, isUsable }: ReplicaState, { client, signal 
   return isUsable && equalsBackup({}, await readDamage(client, String(id), signal));
 }
 
+/** Returns null if the replica cannot be the start of this backup's. */
+export async function seedOf(
+  replica: ReplicaState | undefined,
+  { volumeId, blockSize }: Member['header'],
+  context: FollowerContext,
+): Promise<Seed | null> {
+  if (replica?.blockSizeBytes !== blockSize || !(await isIntact(replica, context))) return null;
+  const manifest = await readIfIntact(replica.backup, context);
+  return {
+    snapshotId: String(replica.id),
+    manifest: manifest && contentDigestOf(manifest) === replica.content ? manifest : null,
+    isSuperseded: replica.volumeId === volumeId,
+  };
+}
+
 /** Prefers the volume's replica, then the volume that it has replaced here, and then a relative's replica. */
 export async function withSeed<Result>(
   { header, description }: Member,
@@ -31,15 +46,7 @@ export async function withSeed<Result>(
   context: FollowerContext,
   work: (seed: Seed | null) => Promise<Result>,
 ): Promise<Result> {
-  const fromReplica = async (replica: ReplicaState | undefined) => {
-    if (replica?.blockSizeBytes !== header.blockSize || !(await isIntact(replica, context))) return null;
-    const manifest = await readIfIntact(replica.backup, context);
-    return {
-      snapshotId: String(replica.id),
-      manifest: manifest && contentDigestOf(manifest) === replica.content ? manifest : null,
-      isSuperseded: replica.volumeId === description.id,
-    };
-  };
+  const fromReplica = (replica: ReplicaState | undefined) => seedOf(replica, header, context);
   const own = replicas.get(description.id);
   if (own !== undefined) return work(await fromReplica(own));
   const { restoredFrom } = description;

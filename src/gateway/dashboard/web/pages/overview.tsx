@@ -9,6 +9,7 @@ import { FirstSteps } from './overview/first-steps.tsx';
 import { ObjectTraffic } from './overview/object-traffic.tsx';
 import { Capacity, Health } from './overview/status.tsx';
 import { ActiveGateways, BusiestVolumes, Nodes } from './overview/tables.tsx';
+import { StandbyOverview } from './standby/card.tsx';
 
 /** The events that can change the summary of the volumes. */
 const SUMMARY_EVENTS = /^(volume\.(?!acquired|migrated|takenOver|released|opened|closed)|cluster\.|gc\.resumed)/;
@@ -41,6 +42,7 @@ export function OverviewPage() {
         <Health summary={summary.data} scrub={scrub.data} />
         <Capacity summary={summary.data} />
       </div>
+      <StandbyOverview />
       {isNew && <FirstSteps />}
       <Charts />
       <div class="overview">

@@ -5,10 +5,12 @@ import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { can } from '../../session.ts';
 import { Card, type Column, ErrorText, type Fact, Facts, Name, Notice, Status, Table, Time } from '../../ui.ts';
+import { LateGroups } from './late-groups.tsx';
 
-/** An applied run causes no event. The standby reads its target at this interval. */
-const REFRESH_MS = 10_000;
+/** Neither an applied run nor the progress of a copy causes an event. */
+const REFRESH_MS = 5000;
 const PAGE_ROWS = 10;
+const OVERVIEW_ROWS = 3;
 
 export const useStandby = () =>
   useResource((signal) => api('standbyStatus', {}, signal), [], { refreshOn: 'standby.', everyMs: REFRESH_MS });
@@ -39,6 +41,7 @@ export function StandbyCard({ standby }: { standby: StandbyView | null | undefin
         )}
         {promotion && remainingSteps(promotion).map((step) => <Notice tone="warning">{step}</Notice>)}
       </div>
+      <LateGroups standby={standby} />
       {volumes.length > 0 && (
         <Table
           label="Volumes of the standby"
@@ -53,8 +56,36 @@ export function StandbyCard({ standby }: { standby: StandbyView | null | undefin
   );
 }
 
+/** Says on the overview that the cluster is a standby. */
+export function StandbyOverview() {
+  const standby = useStandby().data;
+  if (standby?.state !== 'following') return null;
+  const details = (
+    <a class="button quiet small" href="#/schedules" aria-label="Details of the standby">
+      Details
+    </a>
+  );
+  const description = `This cluster is a standby. It follows the schedule ${standby.schedule} of another one.`;
+  return (
+    <Card title="Standby" description={description} actions={details} flush>
+      <div class="standby">
+        <Facts items={[['State', state(standby)], ...lagsOf(standby)]} />
+      </div>
+      <LateGroups standby={standby} pageRows={OVERVIEW_ROWS} />
+    </Card>
+  );
+}
+
+function lagsOf({ lagSeconds, behind, promotion }: StandbyView): (Fact | false)[] {
+  const others = behind?.otherLagSeconds ?? null;
+  return [
+    promotion === null && ['Lag', lagSeconds === null ? 'No whole run yet' : formatDuration(lagSeconds * 1000)],
+    others !== null && ['Lag without the groups behind', formatDuration(others * 1000)],
+  ];
+}
+
 function factsOf(standby: StandbyView): (Fact | false)[] {
-  const { schedule, sourceClusterId, appliedRun, appliedRunAt, lagSeconds, promotion } = standby;
+  const { schedule, sourceClusterId, appliedRun, appliedRunAt, bytesPerSecond, promotion } = standby;
   const target = standby.target!;
   const href = can('listBackups') ? `#/backups?${new URLSearchParams({ target, view: 'runs' })}` : undefined;
   const run = appliedRunAt && (
@@ -67,15 +98,18 @@ function factsOf(standby: StandbyView): (Fact | false)[] {
     ['Schedule', <Name wrap text={sourceClusterId ? `${schedule} of cluster ${sourceClusterId}` : schedule!} />],
     ['Target', <Name text={target} href={href} />],
     ['Applied run', run ?? 'None yet'],
-    lagSeconds !== null && ['Lag', formatDuration(lagSeconds * 1000)],
+    ...lagsOf(standby),
+    typeof bytesPerSecond === 'number' && ['Bandwidth limit', `${formatBytes(bytesPerSecond)}/s`],
     promotion !== null && ['Promoted', <Time value={promotion.promotedAt} />],
   ];
 }
 
-function state({ promotion, problem, lagging }: StandbyView) {
+function state({ promotion, problem, lagging, behind }: StandbyView) {
   if (promotion && remainingSteps(promotion).length > 0) return <Status tone="warning">Promotion unfinished</Status>;
   if (promotion) return <Status tone="good">Promoted</Status>;
   if (problem) return <Status tone="danger">Failing</Status>;
+  if (behind?.groups.some((group) => group.firstCopy && group.state === 'copying'))
+    return <Status tone="info">First copy</Status>;
   return lagging ? <Status tone="warning">Lagging</Status> : <Status tone="good">Following</Status>;
 }
 

@@ -1,0 +1,63 @@
+/** Starts a first copy only if it fits, because a full store would stop the updates of all other groups. */
+import { ArchipelagoError } from '../../../base/index.ts';
+import { sizeWithUnit } from '../../../terminal/sizes.ts';
+import type { FollowerContext } from '../methods.ts';
+import type { LocalCopies } from './local-copies.ts';
+import { dataBytesOf, type Group, type Member } from './plan.ts';
+import { withSeed } from './seeds.ts';
+
+/** This share of the other groups' data must stay free for their updates, but no more than the copy itself needs. */
+const HEADROOM = 0.1;
+
+export const STORE_FULL = "the standby's store is full";
+export const STORE_FULL_HINT = 'enlarge the store, or remove volumes from it or from the schedule at the primary';
+
+/** Nothing was fetched. */
+export class StoreFullError extends ArchipelagoError {
+  readonly neededBytes: number;
+
+  constructor(copyBytes: number, otherBytes: number, availableBytes: number) {
+    const others = otherBytes > 0 ? `, and the other volumes ${sizeWithUnit(otherBytes)}` : '';
+    const need = `the first copy needs ${sizeWithUnit(copyBytes)}${others}`;
+    super('no-space', `${STORE_FULL}: it has ${sizeWithUnit(availableBytes)} available, but ${need}`, {
+      hint: STORE_FULL_HINT,
+    });
+    this.neededBytes = copyBytes + otherBytes;
+  }
+}
+
+interface Demand {
+  /** The data of all followed volumes. */
+  readonly dataBytes: number;
+  /** Sets the space that this copy will take. Returns what all copies in flight had yet to take before. */
+  reserve(bytes: number): number;
+}
+
+/** Throws `StoreFullError`. A store that does not report its space admits every copy. */
+export async function admit(group: Group, copies: LocalCopies, demand: Demand, context: FollowerContext) {
+  const { replicas, partials } = copies;
+  const availableBytes = await context.request('measureStore', {});
+  const refusalOf = (members: readonly Member[]) => {
+    const copied = members.reduce(
+      (sum, { header }) => sum + (partials.get(header.volumeId)?.copied?.dataBytes ?? 0),
+      0,
+    );
+    const copyBytes = Math.max(0, dataBytesOf(members) - copied);
+    const headroom = Math.min(copyBytes, Math.ceil(HEADROOM * (demand.dataBytes - dataBytesOf(members))));
+    const otherBytes = demand.reserve(copyBytes) + headroom;
+    if (copyBytes === 0 || copyBytes + otherBytes <= (availableBytes ?? Infinity)) return null;
+    demand.reserve(0);
+    return new StoreFullError(copyBytes, otherBytes, availableBytes!);
+  };
+  const added = group.filter(({ header }) => !replicas.has(header.volumeId));
+  if (refusalOf(added) === null) return;
+  // A volume with a seed may share all its blocks with that.
+  const unseeded: Member[] = [];
+  for (const member of added) {
+    const isWhole =
+      partials.has(member.header.volumeId) || (await withSeed(member, replicas, context, async (s) => !s));
+    if (isWhole) unseeded.push(member);
+  }
+  const refusal = refusalOf(unseeded);
+  if (refusal !== null) throw refusal;
+}
