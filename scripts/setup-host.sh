@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
-# With --long it also installs Ganeti hosts, Kubernetes, Firefox, MinIO and S3 applications, which only `npm run test:long` uses. That needs micromamba.
+# With --long it also installs Ganeti hosts, Kubernetes, Firefox, S3 servers and S3 applications, which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
 
 case "$*" in
@@ -37,7 +37,7 @@ packages=(
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
 )
-if [ -n "$micromamba" ]; then packages+=(pgbackrest firefox-esr); fi
+if [ -n "$micromamba" ]; then packages+=(pgbackrest firefox-esr radosgw); fi
 
 sudo=()
 if [ "$(id -u)" -ne 0 ]; then sudo=(sudo); fi
@@ -101,11 +101,11 @@ if [ -n "$micromamba" ] && [ ! -e "$applications/complete" ]; then
   "${sudo[@]}" touch "$applications/complete"
 fi
 
-# The S3 server of the backup tests, and its client. `mc` is also the name of Midnight Commander.
-if [ -n "$micromamba" ] && ! { command -v minio && command -v mcli; } >/dev/null; then
+# The S3 servers of the backup tests, and MinIO's client. `mc` is also the name of Midnight Commander.
+if [ -n "$micromamba" ] && ! { command -v minio && command -v mcli && command -v garage && command -v weed; } >/dev/null; then
   folder=$(mktemp -d)
-  "$micromamba" create --yes --prefix "$folder/env" --override-channels -c conda-forge minio-server minio-client
-  "${sudo[@]}" install "$folder/env/bin/minio" /usr/local/bin/minio
+  "$micromamba" create --yes --prefix "$folder/env" --override-channels -c conda-forge minio-server minio-client garage=2 seaweedfs=4
+  "${sudo[@]}" install "$folder"/env/bin/{minio,garage,weed} /usr/local/bin
   "${sudo[@]}" install "$folder/env/bin/mc" /usr/local/bin/mcli
   rm -rf "$folder"
 fi

@@ -26,7 +26,12 @@ export interface Minio extends S3Access {
 }
 
 /** Resolves when the server has created the buckets. `minio` must be on the PATH. */
-export async function startMinio(directory: string, atEnd: AtEnd, buckets: readonly string[] = []): Promise<Minio> {
+export async function startMinio(
+  directory: string,
+  atEnd: AtEnd,
+  buckets: readonly string[] = [],
+  settings: Readonly<Record<string, string>> = {},
+): Promise<Minio> {
   const [port] = await freePorts(1, HOST);
   const [accessKey, secretKey] = [randomBytes(10).toString('hex'), randomBytes(20).toString('hex')];
   mkdirSync(directory, { recursive: true });
@@ -40,6 +45,7 @@ export async function startMinio(directory: string, atEnd: AtEnd, buckets: reado
       MINIO_UPDATE: 'off',
       MINIO_CALLHOME_ENABLE: 'off',
       MINIO_BROWSER: 'off',
+      ...settings,
     },
   });
   await once(child, 'spawn');

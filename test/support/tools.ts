@@ -14,14 +14,17 @@ export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34
 /** Only the long tier needs these, so the command installs them with `--long`. */
 export const LONG_TOOLS = [
   'firefox-esr',
+  'garage',
   'host-variants',
   'kubernetes-packages',
   'mcli',
   'minio',
   'pgbackrest',
   'prometheus',
+  'radosgw',
   's3-applications',
   'user-mode-linux',
+  'weed',
 ];
 
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */

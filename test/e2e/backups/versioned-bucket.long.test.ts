@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { expect, it } from 'vitest';
 import { awsEnvironment, type S3Access, startMinio } from '../../../chaos/process/minio.ts';
+import { runMinioClient } from '../../../chaos/process/s3-services/minio.ts';
+import { noncurrentVersionWarnings } from '../../../src/backup/noncurrent-versions.ts';
 import { withTarget } from '../../../src/backup/target/target.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { useEnvironment } from '../../backup/s3-server.ts';
@@ -14,7 +16,7 @@ import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
 import { backupsAt } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
-import { atTestEnd, run } from '../support/processes.ts';
+import { atTestEnd } from '../support/processes.ts';
 
 const REFERENCE = readFileSync(join(ROOT, 'docs/reference/backups.md'), 'utf8');
 const [POLICY, LIFECYCLE] = Array.from(REFERENCE.matchAll(/```json\n(.*?)```/gs), (match) => match[1]!);
@@ -27,10 +29,7 @@ async function setUp() {
     writeFileSync(join(directory, name), content, { mode: 0o600 });
     return join(directory, name);
   };
-  const mc = ({ endpoint, accessKey, secretKey }: S3Access, ...args: string[]) => {
-    const alias = `MC_HOST_own=${endpoint.replace('//', `//${accessKey}:${secretKey}@`)}`;
-    return run('env', [alias, 'MC_UPDATE=off', 'mcli', '--config-dir', join(directory, 'mc'), ...args]);
-  };
+  const mc = (access: S3Access, ...args: string[]) => runMinioClient(access, directory, ...args);
   const minio = await startMinio(directory, atTestEnd, ['unversioned']);
   const access = { endpoint: minio.endpoint, accessKey: 'backup', secretKey: 'backup-secret' };
   useEnvironment(awsEnvironment(access));
@@ -48,6 +47,7 @@ requireTools(['minio', 'mcli'])('a versioned bucket', () => {
   it("is a target, from which the backup's key deletes no version", async () => {
     const { mc, access, s3 } = await setUp();
     await withTarget(TARGET, { clock: systemClock }, expectTargetContract);
+    expect(await withTarget(TARGET, { clock: systemClock }, noncurrentVersionWarnings)).toEqual([]);
     const { VersionId } = await s3.putObject({ Bucket, Key: 'file', Body: 'data' });
     const version = { Key: 'file', VersionId };
     await expect(s3.deleteObject({ Bucket, ...version })).rejects.toThrow('Access Denied');
