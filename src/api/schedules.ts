@@ -134,6 +134,10 @@ const scheduleView = (z: Zod) =>
           .array(z.object({ volume: z.string().nullable(), error: errorBody(z) }))
           .describe('the first 10 errors; `volume` is null for an error of the whole run'),
         busy: busyGroups(z).optional().describe('the groups that an automatic run has omitted as slow; since 0.7.0'),
+        noncurrentVersions: z
+          .enum(['kept', 'unknown'])
+          .optional()
+          .describe('only for a versioned bucket in which pruning frees no space, or may not; since 0.7.0'),
         verification: z
           .object({
             cursor: z.number().describe('the position in the current pass over all chunks, from 0 to 1'),

@@ -191,6 +191,8 @@ export const FEATURES = {
   backgroundBackups: 7,
   /** A standby has a bandwidth limit, records the groups that are behind, and resumes an interrupted first copy. */
   standbyProgress: 7,
+  /** A run records that its versioned bucket may keep pruned files for ever. */
+  noncurrentVersions: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -22,6 +22,8 @@ export interface Survey {
   readonly isFollowed?: boolean;
   /** The key of the target's location, as the worker's node spells it. */
   readonly targetKey: string;
+  /** Set for a versioned bucket that may keep removed files for ever. A worker of version 0.6.0 omits it. */
+  readonly noncurrentVersions?: 'kept' | 'unknown' | null;
   readonly backupIds: readonly string[];
   /** The volume ids of each single backup and each complete group that the run already has. */
   readonly finished: readonly (readonly string[])[];

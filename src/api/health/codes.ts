@@ -56,6 +56,7 @@ export const HEALTH_CODES = {
   'schedule-not-pruning': code('Schedule not pruning', 'note'),
   'backup-waiting': code('Backup target unavailable', 'warning'),
   'backup-damaged': code('Backup damaged', 'warning'),
+  'backup-versions-kept': code('Bucket keeps pruned backups', 'warning'),
   'gc-failing': code('Garbage collection is failing', 'warning'),
   'gc-disabled': code('Garbage collection is disabled', 'note', 'warning'),
   'scrub-stalled': code('The scrub is stalled', 'warning'),

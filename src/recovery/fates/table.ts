@@ -148,6 +148,7 @@ export const FATES = {
       failures: { volume: 'same', error },
       busy: { volumes: 'same', groups: same('label', 'volumes', 'since') },
       bases: same('location', 'targetId', 'key'),
+      noncurrentVersions: same('targetId', 'state'),
       verification: same('targetId', 'cursor', 'at', 'chunks', 'damagedChunks', 'damagedBackups', 'damagedVolumes'),
     }],
   }],

@@ -96,6 +96,8 @@ export const runOutcome = z.strictObject({
       ),
     })
     .exactOptional(),
+  /** Level 7: the target is a versioned bucket without a rule that expires removed files, or with unreadable rules. */
+  noncurrentVersions: z.strictObject({ targetId: z.string(), state: z.enum(['kept', 'unknown']) }).exactOptional(),
 });
 
 export const backupDamage = runOutcome.shape.verification.unwrap().omit({ cursor: true, at: true, chunks: true });

@@ -80,9 +80,13 @@ export class ScheduledRun {
     this.schedule = schedule;
     this.id = { scheduleId: schedule.scheduleId, startedAt: latestStartOf(schedule) };
     const { last } = schedule;
-    const { bases, verification } = last ?? {};
+    const { bases, verification, noncurrentVersions } = last ?? {};
     // Even a run that fails at once must pass these on.
-    const carried = { ...(bases && { bases }), ...(verification && { verification }) };
+    const carried = {
+      ...(bases && { bases }),
+      ...(verification && { verification }),
+      ...(noncurrentVersions && { noncurrentVersions }),
+    };
     this.outcome = { succeeded: 0, failed: 0, pruned: 0, failures: [], ...carried };
     this.repeated = last?.startedAt === this.id.startedAt ? last : null;
     this.signal = job.signal;

@@ -54,7 +54,7 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
 
 function lastRunView({ scheduleId, name, last, target }: Schedule): ScheduleView['lastRun'] {
   if (last === null) return null;
-  const { verification, failures, bases: _bases, busy, ...counts } = last;
+  const { verification, failures, bases: _bases, busy, noncurrentVersions: versions, ...counts } = last;
   const id = target && scheduledRunId({ id: scheduleId, name, run: last.startedAt });
   const view = {
     ...(id && { id }),
@@ -62,6 +62,7 @@ function lastRunView({ scheduleId, name, last, target }: Schedule): ScheduleView
     ok: failures.length === 0 && !busy,
     failures: [...failures],
     ...(busy && { busy: structuredClone(busy) as BusyGroups }),
+    ...(versions && versions.targetId === target?.id && { noncurrentVersions: versions.state }),
   };
   // The findings about a replaced target do not apply to the new one.
   if (verification === undefined || verification.targetId !== target?.id) return view;

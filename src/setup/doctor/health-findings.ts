@@ -100,6 +100,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'schedule-paused': { check: 'schedules', reason: 'Its volumes get no snapshots or backups.' },
   'backup-waiting': SCHEDULE,
   'backup-damaged': { check: 'schedules', reason: 'A restore of these backups would fail.' },
+  'backup-versions-kept': { check: 'schedules', reason: 'Such a bucket grows with each run, whatever the retention.' },
   'schedule-not-pruning': { check: 'schedules', reason: 'Snapshots or backups accumulate.' },
   'gc-failing': { check: 'gc' },
   'gc-disabled': { check: 'gc', reason: SPACE_IS_KEPT },

@@ -224,6 +224,8 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'volume db: 2 in s3://offsite',
     schedule({ target: 's3://offsite' }, { verification: { damagedBackups: 2, damagedVolumes: ['db'] } }),
   ],
+  ['warning backup-versions-kept', 'frees no space', schedule({}, { noncurrentVersions: 'kept' })],
+  ['warning backup-versions-kept', 'are unreadable', schedule({}, { noncurrentVersions: 'unknown' })],
   ['warning backup-waiting', 'Cause: HTTP 503', worker({ waiting: [{ name: 'nightly', error: 'HTTP 503' }] })],
   ['note schedule-not-pruning', 'nightly', schedule({ pruningSuspended: true })],
   [

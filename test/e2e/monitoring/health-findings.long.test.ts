@@ -34,7 +34,7 @@ import {
   MISSING_MANAGER,
   STORE_FAULTS,
 } from '../support/health/store-faults.ts';
-import { UNREACHABLE_TARGET } from '../support/health/target-faults.ts';
+import { UNREACHABLE_TARGET, VERSIONED_BUCKET } from '../support/health/target-faults.ts';
 import { LAUNCHER } from '../support/processes.ts';
 
 const STATUSES = ['ok', 'warning', 'critical'];
@@ -168,7 +168,7 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
 );
 
 requireTools(['root', 'minio', ...DISK_TOOLS])('health findings with S3', () =>
-  testFaults([UNREACHABLE_TARGET], () => startCluster(SINGLE)),
+  testFaults([VERSIONED_BUCKET, UNREACHABLE_TARGET], () => startCluster(SINGLE)),
 );
 
 it('the table has a fault for every code', () => expect([...caused].sort()).toEqual(Object.keys(HEALTH_CODES).sort()));

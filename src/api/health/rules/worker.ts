@@ -1,6 +1,7 @@
 /** The health rules for the background work of the leader, and of the owner of the object index. */
 
 import type { ScheduleView } from '../../schedules.ts';
+import { describeNoncurrentVersions } from '../../text/noncurrent-versions.ts';
 import { describeBusyGroup, retentionFlags } from '../../text/schedules.ts';
 import type { HealthFacts } from '../facts.ts';
 import {
@@ -24,6 +25,7 @@ export function checkWorkers(facts: HealthFacts): RuleResults {
   return [
     ...checkSchedules(facts),
     checkBackups(facts),
+    checkVersionedBuckets(facts),
     ...checkRecordedWork(facts),
     checkIndexTasks(facts),
     ...checkLeader(facts),
@@ -86,6 +88,18 @@ function checkSlowGroups(schedules: readonly ScheduleView[]): RuleResults[number
     message: `${subjectOf('Schedule', slow, 'has')} incomplete runs, which omit the slow backup of ${names}.`,
     hint: 'The other volumes are not delayed. `archipelago job ls` shows the progress, and more bandwidth shortens it.',
     keys: () => slow.flatMap(({ id, groups }) => groups.map((group) => `${id}/${group}`)),
+  }));
+}
+
+/** Unreadable rules are reported once no bucket is known to lack one. */
+function checkVersionedBuckets({ schedules }: HealthFacts): RuleResults[number] {
+  if (typeof schedules === 'string') return false;
+  const state = schedules.some(({ lastRun }) => lastRun?.noncurrentVersions === 'kept') ? 'kept' : 'unknown';
+  const affected = schedules.filter(({ lastRun }) => lastRun?.noncurrentVersions === state);
+  const { problem, remedy } = describeNoncurrentVersions(state);
+  return problemOf('backup-versions-kept', 'schedule', affected, () => ({
+    message: `The bucket of ${namesOf('schedule', affected)} ${problem}.`,
+    hint: `In the bucket's settings, ${remedy}.`,
   }));
 }
 

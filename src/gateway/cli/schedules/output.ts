@@ -1,6 +1,7 @@
 /** Schedules as text. A node before 0.5.0 sends neither a forecast nor the newer settings. */
 
 import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
+import { describeNoncurrentVersions } from '../../../api/text/noncurrent-versions.ts';
 import {
   describeBusyGroup,
   describeInterval,
@@ -98,11 +99,12 @@ export function forecastText(view: ScheduleDetails, which: 'first' | 'next'): st
   })}`;
 }
 
-/** Returns the paragraphs that explain a failed or incomplete run, and the damage that a run has found. */
+/** Returns the paragraphs that explain a failed or incomplete run, and what a run has found in its target. */
 export const failureReport = (view: ScheduleView): string[] => [
   ...describeErrors(view),
   ...describeBusy(view),
   ...describeDamage(view),
+  ...describeVersions(view),
 ];
 
 function describeBusy({ name, lastRun }: ScheduleView): string[] {
@@ -114,6 +116,12 @@ function describeBusy({ name, lastRun }: ScheduleView): string[] {
       '`archipelago job ls` shows the progress.',
     table(['SLOW GROUP', 'SINCE'], rows),
   ];
+}
+
+function describeVersions({ name, lastRun }: ScheduleView): string[] {
+  if (lastRun?.noncurrentVersions === undefined) return [];
+  const { problem, remedy } = describeNoncurrentVersions(lastRun.noncurrentVersions);
+  return [sheetOf({ warning: `the bucket of '${name}' ${problem}`, hint: remedy })];
 }
 
 function describeDamage({ name, lastRun }: ScheduleView): string[] {

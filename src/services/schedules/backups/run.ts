@@ -164,6 +164,9 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const superseded = supersededError(current, 'cancelled');
     if (superseded !== null) throw superseded;
     this.isFollowed = survey.isFollowed === true;
+    const state = supports(registry.level, 'noncurrentVersions') && survey.noncurrentVersions;
+    if (state) run.outcome.noncurrentVersions = { targetId: run.schedule.target!.id, state };
+    else delete run.outcome.noncurrentVersions;
     const isFinished = finishedIn(survey);
     for (const group of this.groups) if (isFinished(group.members)) group.state = 'stored';
     this.done = this.surveyed = this.count('stored');

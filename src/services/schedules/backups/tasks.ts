@@ -57,6 +57,7 @@ async function survey(context: WorkerContext): Promise<Survey> {
     targetKey: await targetKeyOf(context.target),
     promotions: (await listPromotions(context.target)).filter((mark) => mark.scheduleKey === scheduleKey),
     isFollowed: !isFrequent(context.call.schedule) && (await isFollowed(backups, context)),
+    noncurrentVersions: (await context.target.noncurrentVersions?.()) ?? null,
     backupIds: backups.map((backup) => backup.id),
     finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
   };
