@@ -1,4 +1,4 @@
-/** The files by which a standby and its primary learn of each other. A full target takes the empty ones. */
+/** The files by which a standby and its primary learn of each other. A full bucket may refuse all of them. */
 import { EMPTY } from '../base/index.ts';
 import type { TargetContext } from './context.ts';
 import { ArchivedError, hasCode, isUnreadable } from './target/errors.ts';
@@ -14,7 +14,7 @@ const PIN_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})$/;
 /** `SCHEDULE-STANDBY-CLUSTER` */
 const PROMOTION_NAME = /^([0-9a-f]{16})-([0-9a-f]{16})-([\w-]{1,64})$/;
 
-/** Keeps these runs from being removed, and releases all others of this standby. */
+/** Keeps these runs from being removed, unless the target is full, and releases all others of this standby. */
 export async function pinRuns(standbyId: string, runs: ReadonlySet<string>, { target, clock }: TargetContext) {
   const missing = new Set(runs);
   const unused: string[] = [];
@@ -24,7 +24,12 @@ export async function pinRuns(standbyId: string, runs: ReadonlySet<string>, { ta
     if (!runs.has(run)) unused.push(key);
     else if (clock.wallMs() - ((await stat())?.modifiedAtMs ?? 0) < RENEWAL_MS) missing.delete(run);
   }
-  for (const run of missing) await target.write(`${FOLLOWED}/${run}-${standbyId}`, EMPTY);
+  try {
+    for (const run of missing) await target.write(`${FOLLOWED}/${run}-${standbyId}`, EMPTY);
+  } catch (error) {
+    // A pin only saves fetching all data again, but the unused ones would keep the target full.
+    if (!hasCode(error, 'no-space')) throw error;
+  }
   for (const key of unused) await target.remove(key);
 }
 

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { MemoryFiles, SteppedProcess } from '../../../chaos/fixtures/memory-target.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
+import { pinRuns } from '../../../src/backup/standby-marks.ts';
 import { FullBucketError } from '../../../src/backup/target/errors.ts';
 import { listNames, randomId } from '../../../src/backup/target/format.ts';
 import type { Target } from '../../../src/backup/target/target.ts';
@@ -20,6 +21,14 @@ it('deletes the unreferenced chunks, and no others', async () => {
   const kept = await backUp(target, imageOf(1, 2));
   expect(await removeBackups([removed], refusing(target))).toMatchObject({ removedChunks: 68 });
   expect(await restoresAs(target, kept, imageOf(1, 2))).toBe(true);
+});
+
+it('is not kept full by the earlier pins of a standby', async () => {
+  const target = new MemoryFiles().connect();
+  const standbyId = randomId();
+  await pinRuns(standbyId, new Set([randomId()]), contextOf(target));
+  await pinRuns(standbyId, new Set([randomId()]), refusing(target));
+  expect(await listNames(target, 'followed')).toEqual([]);
 });
 
 it('deletes no chunk while a backup is running', async () => {

@@ -4,7 +4,6 @@
  */
 import { runIdOf } from '../../../backup/history/timeline.ts';
 import { listPromotions, pinRuns, recordPromotion, scheduleKeyOf } from '../../../backup/standby-marks.ts';
-import { hasCode } from '../../../backup/target/errors.ts';
 import type { ErrorBody } from '../../../base/index.ts';
 import type { Standby } from '../../../registry/index.ts';
 import type { FollowerContext, PassReport, PassState } from '../methods.ts';
@@ -73,7 +72,7 @@ export class Follower {
     const { standby, isStopped, replicas } = state;
     await this.context.checkTarget();
     if (!isStopped) await this.recordPromotion(state);
-    await this.pin(standby, new Set(isStopped ? [] : replicas.map(({ run }) => run)));
+    await pinRuns(standby.standbyId, new Set(isStopped ? [] : replicas.map(({ run }) => run)), this.context);
     return { isRecorded: !isStopped, finishedPass: standby.wantedPass };
   }
 
@@ -141,15 +140,9 @@ export class Follower {
       ...[...due, ...this.transfers.groups].flat().map(({ header }) => runIdOf(header)!),
     ]);
     const pinned = { scan, runs: [...runs].sort().join() };
-    if (this.pinned?.scan !== scan || this.pinned.runs !== pinned.runs) await this.pin(standby, runs);
+    if (this.pinned?.scan !== scan || this.pinned.runs !== pinned.runs)
+      await pinRuns(standby.standbyId, runs, this.context);
     this.pinned = pinned;
-  }
-
-  private async pin({ standbyId }: Standby, runs: ReadonlySet<string>): Promise<void> {
-    await pinRuns(standbyId, runs, this.context).catch((error: unknown) => {
-      // A pin only saves fetching all data again.
-      if (!hasCode(error, 'no-space')) throw error;
-    });
   }
 }
 
