@@ -2,7 +2,7 @@
 import { type PromotionMark, scheduleKeyOf } from '../../backup/standby-marks.ts';
 import { supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { openPromotionsOf, type Registry, type Schedule, type Standby } from '../../registry/index.ts';
+import { isReplaced, openPromotionsOf, type Registry, type Schedule, type Standby } from '../../registry/index.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { awaitsRestore } from '../schedules/incomplete-restore.ts';
 import { acceptPromotions, noticePromotions } from '../schedules/promotions.ts';
@@ -84,7 +84,7 @@ export function findDormant(registry: Registry): Schedule[] {
 
 /** Names the volumes of a schedule that the promotion has neither created nor replaced. */
 export function strayWarnings(registry: Registry, schedule: Schedule, knownIds: ReadonlySet<number>): string[] {
-  const strays = volumesOf(registry, schedule).filter(({ id }) => !knownIds.has(id));
+  const strays = volumesOf(registry, schedule).filter((volume) => !knownIds.has(volume.id) && !isReplaced(volume));
   if (strays.length === 0) return [];
   const list = quoteNames(strays);
   return [`the schedule '${schedule.name}' also covers volumes that the other site has removed or never had: ${list}`];

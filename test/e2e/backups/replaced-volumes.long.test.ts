@@ -5,40 +5,34 @@ import { LAUNCHER } from '../../../chaos/process/programs.ts';
 import { earlierVersion } from '../../../chaos/process/released.ts';
 import type { RestoredVolume } from '../../../src/api/backups/restore-views.ts';
 import type { Promotion } from '../../../src/api/standby.ts';
+import { readRecord } from '../../../src/integrations/host-device/record.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { block } from '../../integrations/csi/driver.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
-import { type Cluster, startCluster } from '../support/cluster.ts';
+import { startCluster } from '../support/cluster.ts';
 import { Driver } from '../support/csi.ts';
 import { daemonTest } from '../support/daemon-test.ts';
+import { startIdleGuest } from '../support/idle-guest.ts';
 import { atTestEnd, run } from '../support/processes.ts';
-import { createMirroredVolume, follow, MIRROR, mirror } from '../support/standby.ts';
+import { switchAway } from '../support/standby.ts';
 
 const REFUSAL = "volume 'db' replaced it";
 const SOON = { timeout: 60_000, interval: 250 };
 
-/** Leaves `primary` as the standby of the other site. Its own `db` has the pattern 1, and the followed one has 2. */
-async function switchAway(primary: Cluster, standby: Cluster): Promise<void> {
-  const target = `${temporaryDirectory()}/target`;
-  await createMirroredVolume(primary);
-  await qemuIo(primary.uri('db', 'n1'), 'write -f -P 1 0 4k');
-  await mirror(primary, target);
-  await primary.admin('n1').request('pauseSchedule', { name: MIRROR });
-  await follow(standby, target);
-  await standby.admin('n1').request('promoteStandby', { body: {} });
-  await qemuIo(standby.uri('db', 'n1'), 'write -f -P 2 0 4k');
-  await mirror(standby, target);
-  await follow(primary, target);
-}
-
 const read = (image: string, pattern: number) =>
   run('qemu-io', ['-r', '-f', 'raw', '-c', `read -P ${pattern} 0 4k`, image]);
 
-requireTools(['root', 'perl', 'losetup', 'qemu-io'])('a replaced volume', () => {
+function useOwnDeviceRecords(): string {
+  const directory = join(temporaryDirectory(), 'mapped');
+  vi.stubEnv('ARCHIPELAGO_MAPPED', directory);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  return directory;
+}
+
+requireTools(['root', 'perl', 'losetup', 'qemu-io', 'qemu-system-x86_64'])('a replaced volume', () => {
   daemonTest('refuses guests, devices and claims on all nodes until it is accepted', async () => {
-    vi.stubEnv('ARCHIPELAGO_MAPPED', join(temporaryDirectory(), 'mapped'));
-    onTestFinished(() => void vi.unstubAllEnvs());
+    useOwnDeviceRecords();
     const [cluster, other] = await Promise.all([startCluster(), startCluster({ nodes: 1 })]);
     await switchAway(cluster, other);
     const { request } = cluster.admin('n1');
@@ -113,6 +107,30 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('a replaced volume', () => 
 
     await cluster.json('volume', 'accept', name);
     for (const uri of stored) await qemuIo(uri, 'write -f -P 3 0 4k');
+    await read(cluster.uri('db', 'n1'), 2);
+  });
+
+  daemonTest('refuses a guest and a device that reconnect, also at the node that has its lock', async () => {
+    const records = useOwnDeviceRecords();
+    const [cluster, other] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1 })]);
+    await switchAway(cluster, other);
+    const { id } = await cluster.info('db');
+    await cluster.json('volume', 'lock', 'db');
+    const guest = await startIdleGuest(cluster, 'db', '--guest');
+    atTestEnd(() => cluster.json('volume', 'unmap', `id:${id}`));
+    const { device } = await cluster.json<{ device: string }>('volume', 'map', 'db');
+    // The helper would reconnect at once, and block the promotion.
+    const { helperPid } = (await readRecord(records, id))!;
+    process.kill(helperPid, 'SIGSTOP');
+    const promote = async () => {
+      await cluster.json('volume', 'disconnect', 'db');
+      return cluster.json<Promotion>('standby', 'promote', '--yes');
+    };
+    const { replacedVolumes } = await promote().finally(() => process.kill(helperPid, 'SIGCONT'));
+    await expect(run('qemu-io', ['-f', 'raw', '-n', '-c', 'write -f -P 7 0 4k', device])).rejects.toThrow();
+    guest.startWrite();
+    await expect.poll(() => cluster.logTails(), SOON).toMatch(/guest\/id:.*replaced it/);
+    await read(cluster.uri(replacedVolumes![0]!.name, 'n1'), 1);
     await read(cluster.uri('db', 'n1'), 2);
   });
 

@@ -7,7 +7,7 @@ import { temporaryDirectory } from '../support/clients.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { expectPresentable, visit } from '../support/dashboard-pages.ts';
-import { createMirroredVolume, follow, MIRROR, mirror } from '../support/standby.ts';
+import { createMirroredVolume, follow, MIRROR, mirror, switchAway } from '../support/standby.ts';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
 const SOON = { timeout: 60_000 };
@@ -66,5 +66,23 @@ requireTools(['chromium'])('the pages of two sites', () => {
       await page.getByRole('button', { name, exact: true }).click();
     await page.getByText('Superseded', { exact: true }).waitFor({ state: 'detached' });
     expect(await old.request('scheduleInfo', { name: MIRROR })).toMatchObject({ paused: false });
+  });
+
+  daemonTest('show a replaced volume until it is accepted', async () => {
+    const [primary, standby] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1 })]);
+    await switchAway(primary, standby);
+    const { replacedVolumes } = await primary.admin('n1').request('promoteStandby', { body: {} });
+    const { name } = replacedVolumes![0]!;
+    const page = await openDashboard(browser(), primary, { route: '#/volumes?state=replaced' });
+    await page.getByRole('row', { name }).getByText('Replaced', { exact: true }).waitFor(SOON);
+    await page.getByRole('link', { name, exact: true }).click();
+    const notice = page.getByText('This volume was replaced');
+    await notice.waitFor(SOON);
+    await expectPresentable(page, 375, 'dark');
+    await expectPresentable(page, 1440, 'light');
+    await page.getByRole('button', { name: 'Accept' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Accept' }).click();
+    await notice.waitFor({ state: 'detached', ...SOON });
+    expect(await primary.info(name)).not.toHaveProperty('replaced');
   });
 });

@@ -110,6 +110,18 @@ it('refuses each change of the data, also after a rename and without the label, 
   expect(await promote()).toMatchObject({ ok: true, replacedVolumes: [] });
 });
 
+it('is not set aside if a client has attached since the check', () => {
+  const { harness } = failingBack();
+  const { epoch } = harness.volume(id(1));
+  const replacement = { successor: 'disk', replacedAt: NOON };
+  const command = { type: 'setAside', id: id(1), epoch, name: OLD, labels: {}, replacement } as const;
+  harness.refuse(command, 'stale-epoch');
+  harness.release(id(1));
+  harness.acquire(id(1), 'b');
+  harness.release(id(1));
+  harness.refuse(command, 'stale-epoch');
+});
+
 it('stays replaced when an operator accepts the doubt of a recovery', async () => {
   const { harness, promote, accept } = failingBack();
   await promote();

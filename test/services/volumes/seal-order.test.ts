@@ -10,6 +10,7 @@ import { disconnectClients } from '../../../src/services/volumes/clients.ts';
 import { lockHandlers } from '../../../src/services/volumes/locks.ts';
 import { removeRecord } from '../../../src/services/volumes/removing.ts';
 import { revertVolume } from '../../../src/services/volumes/reverting.ts';
+import { setAside } from '../../../src/services/volumes/setting-aside.ts';
 import { id, life, ownedDisk } from '../../registry/harness.ts';
 
 const DISK = id(1);
@@ -17,6 +18,7 @@ const DISK = id(1);
 it.each<[string, (cluster: ClusterAccess, record: VolumeRecord) => unknown]>([
   ['removal', removeRecord],
   ['revert', (cluster) => revertVolume(cluster, 'disk', 'before')],
+  ['replacement', (cluster, record) => setAside(cluster, record, 'old', { name: 'disk', handle: 'other-1' })],
   ['disconnect', (cluster, record) => disconnectClients(cluster, record, null)],
   [
     'forced unlock',
