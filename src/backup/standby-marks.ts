@@ -84,6 +84,13 @@ export async function listPromotions(target: Target): Promise<PromotionMark[]> {
   });
 }
 
+/** Returns false if the mark is older than the time, or gone. */
+export async function wasMarkedAfter(target: Target, mark: PromotionMark, wallMs: number): Promise<boolean> {
+  for await (const { key, stat } of target.list(PROMOTIONS))
+    if (key === keyOf(mark)) return ((await stat())?.modifiedAtMs ?? 0) > wallMs;
+  return false;
+}
+
 /** `ended` are the earlier promotions that this one has reversed. */
 export async function recordPromotion(target: Target, mark: PromotionMark, ended: readonly PromotionMark[]) {
   await target.write(keyOf(mark), EMPTY);

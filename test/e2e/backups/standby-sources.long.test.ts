@@ -53,6 +53,21 @@ daemonTest('promotes only the data of the run that the primary has printed', asy
   expect(await standby.api('standbyStatus')).toMatchObject({ state: 'following' });
 });
 
+daemonTest('a second standby reports the promotion of the first, until the primary continues', async () => {
+  const { target, primary, standby } = await startPair();
+  const second = await startSite({ target });
+  for (const { cluster } of [standby, second]) await follow(cluster, target);
+  await promote(standby);
+  const problem = { message: expect.stringContaining('has promoted its standby') };
+  await expect.poll(() => second.api('standbyStatus'), SOON).toMatchObject({ problem });
+  expect(await primary.cluster.cli(['schedule', 'run', MIRROR])).toMatchObject({ status: 1 });
+  expect(await second.api('syncStandby')).toMatchObject({ problem });
+
+  await primary.api('resumeSchedule', { name: MIRROR, query: { force: true } });
+  await runMirror(primary.cluster);
+  expect(await second.api('syncStandby')).toMatchObject({ problem: null });
+});
+
 for (const change of ['is removed before the failback', 'is removed after it', 'has another target than its successor'])
   daemonTest(`a promotion that was taken back does not supersede a schedule that ${change}`, async () => {
     const { target, primary, standby } = await startPair();

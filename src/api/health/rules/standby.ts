@@ -22,7 +22,8 @@ export function checkStandby({ standby, schedules, dormantScheduleIds = [] }: He
   ];
 }
 
-function checkFollowing({ schedule, problem, lagging, appliedRunAt, behind }: StandbySummary): RuleResults {
+function checkFollowing(summary: StandbySummary): RuleResults {
+  const { schedule, problem, lagging, appliedRunAt, behind, sourceClusterId } = summary;
   return [
     problem !== null && {
       code: 'standby-failing',
@@ -36,7 +37,10 @@ function checkFollowing({ schedule, problem, lagging, appliedRunAt, behind }: St
           ? `The standby has not applied a whole run of schedule ${schedule} yet.`
           : `The standby has applied no whole run of schedule ${schedule} since that of ${appliedRunAt}.`) +
         (behind ? ` ${describeBehind(behind)}.${behind.othersCurrent ? ' All others are up to date.' : ''}` : ''),
-      hint: "Check `archipelago standby status` here, and the schedule's runs at the primary.",
+      hint:
+        sourceClusterId === null
+          ? 'The target has no run of that name. Run the schedule at the primary, or repeat `archipelago standby follow`.'
+          : "Check `archipelago standby status` here, and the schedule's target and runs at the primary.",
     },
   ];
 }

@@ -102,7 +102,7 @@ export class Follower {
     // From here on, the report shows one instant. A finished request must not come with the outcome from before it.
     const passes = requests.settle(standby, due);
     const isBusy = transfers.groups.length > 0;
-    const failure = conflict ?? transfers.problem;
+    const failure = conflict ?? transfers.problem ?? supersededError(scan);
     if (plan === null) return { clusterId, isBusy, problem: failure, ...passes, late: { groups: [], moreGroups: 0 } };
     const applied = appliedRunOf(plan, copies.replicas);
     const unapplied = [...due, ...transfers.groups].filter((group) => copies.isDue(group));
@@ -144,6 +144,15 @@ export class Follower {
       await pinRuns(standby.standbyId, runs, this.context);
     this.pinned = pinned;
   }
+}
+
+function supersededError({ successorId }: Scan): ErrorBody | undefined {
+  if (successorId === null) return undefined;
+  return {
+    code: 'conflict',
+    message: `cluster ${successorId} has promoted its standby of this schedule, and has the newer data`,
+    hint: `follow it: run \`archipelago standby stop\`, and \`standby follow\` with \`--cluster ${successorId}\``,
+  };
 }
 
 /** Right after a failback, the newest run of the other site is still the one from before its loss. */

@@ -5,7 +5,13 @@
 import { BACKUP_ID, type BackupList } from '../../../api/backups/views.ts';
 import { listHeaders } from '../../../backup/history/list.ts';
 import { runsOf } from '../../../backup/site/runs.ts';
-import { listPromotions, readLatestCatalog, scheduleKeyOf } from '../../../backup/standby-marks.ts';
+import {
+  listPromotions,
+  type PromotionMark,
+  readLatestCatalog,
+  scheduleKeyOf,
+  wasMarkedAfter,
+} from '../../../backup/standby-marks.ts';
 import { listNames, MANIFESTS, sha256 } from '../../../backup/target/format.ts';
 import { ArchipelagoError, supports } from '../../../base/index.ts';
 import type { Standby } from '../../../registry/index.ts';
@@ -22,6 +28,8 @@ export interface Scan {
   readonly clusterId: string | null;
   readonly plan: FollowPlan | null;
   readonly unreadable: BackupList['unreadable'];
+  /** Another cluster that has promoted its standby of the schedule since the newest run. */
+  readonly successorId: string | null;
 }
 
 interface LastScan extends Scan {
@@ -82,7 +90,8 @@ export class TargetWatch {
     await context.checkTarget();
     // The mark is read first, so that whatever the listings miss changes it afterwards.
     const mark = followedId === null ? null : await readLatestCatalog(target, scheduleKeyOf(followedId, schedule));
-    await request('noticePromotions', { marks: await listPromotions(target) });
+    const marks = await listPromotions(target);
+    await request('noticePromotions', { marks });
     const { headers, timeline, unreadable } = await listHeaders(context);
     const runs = followedId === null ? runsOf(headers).map(({ view }) => view) : [];
     const clusterId = followedId ?? chooseCluster(runs, schedule, context.clusterId);
@@ -90,7 +99,24 @@ export class TargetWatch {
     const [all, own] = [[...headers, ...unreadable], followed].map((some) => digestOf(some.map(({ id }) => id)));
     const plan = last !== null && own === last.own ? last.plan : await planFollowing(followed, timeline, context);
     const expiresMs = clock.nowMs() + SCAN_MS[unreadable.length === 0 ? 'intact' : 'damaged'];
-    return { clusterId, followedId, plan, unreadable, expiresMs, all: all!, own: own!, mark: trusted(mark, plan) };
+    const scan = {
+      clusterId,
+      plan,
+      unreadable,
+      successorId: plan && (await this.findSuccessor(marks, plan, schedule)),
+    };
+    return { ...scan, followedId, expiresMs, all: all!, own: own!, mark: trusted(mark, plan) };
+  }
+
+  /** The primary starts a run after a promotion only if it has accepted that one, or taken it back. */
+  private async findSuccessor(marks: readonly PromotionMark[], { runs }: FollowPlan, schedule: string) {
+    const { context } = this;
+    const { clusterId, startedAt } = runs.at(-1)!.view;
+    for (const mark of marks) {
+      if (mark.scheduleKey !== scheduleKeyOf(clusterId, schedule) || mark.clusterId === context.clusterId) continue;
+      if (await wasMarkedAfter(context.target, mark, Date.parse(startedAt))) return mark.clusterId;
+    }
+    return null;
   }
 }
 
