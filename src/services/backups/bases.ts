@@ -23,7 +23,8 @@ export function siblingsOf(registry: Registry, { id, originId }: VolumeRecord): 
 export function findBases(registry: Registry, snapshot: VolumeRecord, targetKey: string): Base[] {
   const own = labelled(siblingsOf(registry, snapshot), [BACKUP_BASE_LABEL + targetKey]);
   const [origin] = own.length > 0 ? [] : registry.byIds(snapshot.ancestorIds?.slice(0, 1) ?? []);
-  if (origin?.replica === undefined || doubtOf(origin) !== null) return own;
+  // An operator may have cloned a partial replica, which lacks data of its backup.
+  if (origin?.replica === undefined || origin.replica.copied !== undefined || doubtOf(origin) !== null) return own;
   return [{ record: origin, backup: origin.replica.backup, content: origin.replica.content }];
 }
 

@@ -10,6 +10,7 @@ itReaches(MODEL_STANDBY, 10, [
   'removal refused with in-use',
   'standby suspended',
   'second leader',
+  'partial replica',
   'standby drill',
   'promotion without the target',
   'interrupted promotion',

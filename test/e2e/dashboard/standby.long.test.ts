@@ -1,13 +1,15 @@
 /** A standby and its superseded primary, in Chromium. */
+import { randomBytes } from 'node:crypto';
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
+import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openDashboard, shareBrowser } from '../support/browser.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { expectPresentable, visit } from '../support/dashboard-pages.ts';
-import { createMirroredVolume, follow, MIRROR, mirror, switchAway } from '../support/standby.ts';
+import { createMirroredVolume, follow, MIRROR, mirror, runMirror, switchAway } from '../support/standby.ts';
 
 const HOSTILE = '<img src=x onerror=alert(1)>';
 const SOON = { timeout: 60_000 };
@@ -84,5 +86,38 @@ requireTools(['chromium'])('the pages of two sites', () => {
     await page.getByRole('dialog').getByRole('button', { name: 'Accept' }).click();
     await notice.waitFor({ state: 'detached', ...SOON });
     expect(await primary.info(name)).not.toHaveProperty('replaced');
+  });
+
+  daemonTest('show a first copy on the overview, at a bandwidth that can be changed', async () => {
+    const [primary, standby] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1 })]);
+    const target = `${temporaryDirectory()}/target`;
+    const limit = (bandwidth: string) =>
+      standby.json('standby', 'follow', '--from', target, '--schedule', MIRROR, '--bandwidth', bandwidth);
+    await createMirroredVolume(primary);
+    await mirror(primary, target);
+    await follow(standby, target);
+    expect(await limit('128K')).toMatchObject({ bytesPerSecond: 128 << 10 });
+    const body = { name: HOSTILE, size: 32 << 20, labels: { site: MIRROR, vm: 'new' } };
+    const { id } = await primary.admin('n1').request('createVolume', { body });
+    const guest = await NbdClient.connect(primary.uri(`id:${id}`, 'n1'));
+    for (let offset = 0; offset < body.size; offset += 1 << 20) await guest.write(offset, randomBytes(1 << 20));
+    await guest.flush();
+    await guest.close();
+    await runMirror(primary);
+
+    const page = await openDashboard(browser(), standby, { route: '#/' });
+    const card = page.getByRole('region', { name: 'Standby' });
+    await card.getByText('This cluster is a standby').waitFor(SOON);
+    await card.getByText(/^\d.* MiB of 32(\.0)? MiB/).waitFor(SOON);
+    expect(await card.getByText('First copy', { exact: true }).count()).toBe(2);
+    for (const route of ['#/', '#/schedules']) {
+      await visit(page, route);
+      await card.getByRole('progressbar').waitFor();
+      await expectPresentable(page, 375, 'dark');
+      await expectPresentable(page, 1440, 'light');
+    }
+    await limit('0');
+    await card.getByText('Following', { exact: true }).waitFor(SOON);
+    await card.getByRole('progressbar').waitFor({ state: 'detached', ...SOON });
   });
 });

@@ -1,5 +1,6 @@
 /** The checkpoints of a first copy, which must never count as replicas. */
 import { expect, it } from 'vitest';
+import { findBases } from '../../../src/services/backups/bases.ts';
 import { NOON } from '../harness.ts';
 import { following, version } from './following.ts';
 import { publicationOf, replicaOf, STANDBY_ID as standbyId } from './support.ts';
@@ -32,6 +33,17 @@ it('gives no checkpoint to a drill or a promotion, and accepts none after that',
   harness.refuse({ type: 'promoteReplica', standbyId, volume: publicationOf(id, 'big') }, 'stale-epoch');
   harness.refuse(late, 'conflict');
   expect(big().at(-1)).toBe('big 2 retired false');
+});
+
+it('never takes a checkpoint for the base of a backup', () => {
+  const { harness, first, id } = copying();
+  const bases = [first[0]!, id].map((snapshotId) => {
+    const name = `clone-${snapshotId}`;
+    const clone = harness.do({ type: 'clone', snapshotId, name, sizeBytes: null, createdAt: NOON });
+    harness.acquire(clone.id, 'a');
+    return findBases(harness.registry, harness.snapshot(clone.id, `${name}@1`), 'key').length;
+  });
+  expect(bases).toEqual([1, 0]);
 });
 
 it.each([

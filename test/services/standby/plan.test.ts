@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { listHeaders } from '../../../src/backup/history/list.ts';
-import { appliedRunOf, planFollowing, shortfallOf } from '../../../src/services/standby/follower/plan.ts';
+import { appliedRunOf, departedOf, planFollowing, shortfallOf } from '../../../src/services/standby/follower/plan.ts';
 import { history } from '../../backup/site/history.ts';
 import { idOf } from '../../backup/site/support.ts';
 
@@ -49,4 +49,20 @@ it('names an unreadable manifest of the last run', async () => {
   const { id } = (await listHeaders(target.context)).headers.findLast(({ volume }) => volume === 'v2')!;
   target.site.files.files.set(`manifests/${id}`, Buffer.from('damaged'));
   expect(await follow(target)).toMatchObject({ applied: 1, problem: expect.stringContaining(id) });
+});
+
+it('retires a departed volume during the first copy of another only when its data is not the last', async () => {
+  const target = history();
+  await target.run(1);
+  await target.run(2, { covered: [1, 3] });
+  const { headers, timeline } = await listHeaders(target.context);
+  const plan = (await planFollowing(headers, timeline, target.context))!;
+  const departed = (names: string[], unapplied: string[], run: number) => {
+    const replicas = names.map((name, place) => [`${place + 1}`, { volumeId: `${place + 1}`, name, snapshotId: 0 }]);
+    return departedOf(plan, new Map(replicas as never), new Set(unapplied), idOf(run));
+  };
+  expect(departed(['v1', 'v2'], ['3'], 1)).toEqual([]);
+  expect(departed(['v1', 'v2', 'v3'], ['3'], 2)).toEqual(['2']);
+  expect(departed(['v1', 'v2', 'v2'], ['4'], 1)).toEqual(['2']);
+  expect(departed(['v1', 'v2', 'v2'], ['1'], 1)).toEqual([]);
 });

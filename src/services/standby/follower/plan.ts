@@ -60,8 +60,17 @@ export async function planFollowing(
   );
   const departed = departedMembers(runs, coveredIds, new Set(members.map(({ description }) => description.name)));
   for (const { description } of departed) coveredIds.add(description.id);
-  const groups = [...Map.groupBy([...members, ...departed], ({ header }) => groupKeyOf(header)).values()];
+  const groups = wholeGroupsOf([...members, ...departed], covered.filter(isVolumeBackup));
   return { groups, coveredIds, runs, catalog };
+}
+
+/** A volume that has just changed its group may wait for a backup with its new peers. Its former peers wait too. */
+function wholeGroupsOf(members: readonly Member[], backups: readonly Header[]): Group[] {
+  const planned = new Map(members.map(({ header }) => [header.volumeId, Number(header.snapshotId)]));
+  const unreached = backups.filter(({ volumeId, snapshotId }) => (planned.get(volumeId) ?? -1) < Number(snapshotId));
+  const groups = Map.groupBy(members, ({ header }) => groupKeyOf(header));
+  for (const header of unreached) groups.delete(groupKeyOf(header));
+  return [...groups.values()];
 }
 
 const hasAllVolumes = ({ view }: Run) => view.finishedAt !== null && view.volumes > 0 && view.backups >= view.volumes;
