@@ -6,6 +6,7 @@
 import { accountOperations } from './accounts.ts';
 import { backedUpObjectOperations } from './backups/backed-up-objects.ts';
 import { backupOperations } from './backups/backups.ts';
+import { copyOperations } from './backups/copies.ts';
 import { objectBackupOperations } from './backups/objects.ts';
 import { restoreSessionOperations } from './backups/restore-sessions.ts';
 import { backupSessionOperations } from './backups/sessions.ts';
@@ -26,6 +27,7 @@ import type { Infer } from './operation.ts';
 import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
 import { standbyOperations } from './standby.ts';
+import { standbyCleanupOperations } from './standby-cleanup.ts';
 import { tokenOperations } from './tokens.ts';
 import { accessOperations } from './volumes/access.ts';
 import { groupSnapshotOperations } from './volumes/group-snapshots.ts';
@@ -68,10 +70,12 @@ export const OPERATIONS = {
   ...siteBackupOperations,
   ...backedUpObjectOperations,
   ...siteStateOperations,
+  ...copyOperations,
   ...scheduleOperations,
   ...scrubOperations,
   ...cacheOperations,
   ...standbyOperations,
+  ...standbyCleanupOperations,
   ...clusterOperations,
   ...healthOperations,
   ...diagnosticsOperations,

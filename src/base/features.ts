@@ -183,6 +183,8 @@ export const FEATURES = {
   guestExports: 7,
   /** A volume that a promotion or a restore has replaced refuses writers until `volume accept`. */
   replacedVolumes: 7,
+  /** Restores record what they have returned, for `backup restore --replace-older` and `standby cleanup`. */
+  restoredCopies: 7,
   /** A promotion that was accepted or taken back stays so when its schedule is removed. */
   knownPromotions: 7,
   /** A standby merges the mostly overwritten block objects of its replicas. */

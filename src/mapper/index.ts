@@ -24,6 +24,7 @@ export {
 export { decodeHeader } from './core/header.ts';
 export { UNITS } from './core/layout.ts';
 export { MapBuilder, newMap } from './core/new-map.ts';
+export { samePage } from './core/page.ts';
 export type { BlockRun } from './core/types.ts';
 export { entryChange, type MapChange } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';

@@ -18,7 +18,17 @@ export type { Person, PersonQuery, PersonResult } from './auth/people.ts';
 export { AccountRateLimiter, RequestBudgets, type RequestGrant } from './auth/rate-limit.ts';
 export { describeKey, describeKeys, findKey, keyOfIdentity, type UserKey } from './auth/user-keys.ts';
 export { AccessFilter, type AccessOptions } from './backup/access.ts';
+export type { BucketIdentity } from './backup/calls.ts';
 export type { PieceSource } from './backup/contents.ts';
+export {
+  bucketsOf,
+  type PresentName,
+  removeCopy,
+  scanNames,
+  summarizeVersion,
+  type VersionSummary,
+} from './backup/copies.ts';
+export type { CopyOptions } from './backup/restore-context.ts';
 export type { RestoreScope } from './backup/restore-scope.ts';
 export { ObjectRestorer, type PendingDisk } from './backup/restorer.ts';
 export { resumeDeletion } from './backup/resume-deletion.ts';

@@ -7,6 +7,7 @@ import type { z } from 'zod';
 import { type ErrorResponse, FEATURES } from '../base/index.ts';
 import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
+import { accountCopyCommands } from './accounts/copies.ts';
 import { keyCommands } from './accounts/keys.ts';
 import { sessionCommands } from './accounts/sessions.ts';
 import { ssoCommands } from './accounts/sso-links.ts';
@@ -73,6 +74,7 @@ export const COMMANDS = {
   ...sessionCommands,
   ...healthMuteCommands,
   ...accountCommands,
+  ...accountCopyCommands,
   ...siteRestoreCommands,
   ...keyCommands,
   ...ssoCommands,
@@ -109,6 +111,9 @@ export function levelOf(command: Command): number {
     return FEATURES.scheduleOptions;
   if (command.type === 'recordScrub' && hasVolumeIds(command.progress.findings)) return FEATURES.scrubIds;
   if (command.type === 'finishScrub' && hasVolumeIds(command.findings)) return FEATURES.scrubIds;
+  if (command.type === 'publishVolumes' && command.members.some(({ restoredState }) => restoredState))
+    return FEATURES.restoredCopies;
+  if (command.type === 'promoteReplica' && command.volume.restoredState) return FEATURES.restoredCopies;
   if (command.type === 'addUser' && hasKeyFields(command.user)) return FEATURES.namedKeys;
   if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return FEATURES.namedKeys;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;

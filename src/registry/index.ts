@@ -1,3 +1,4 @@
+export { digestOfUsers } from './accounts/copies.ts';
 export { canAdoptKey, isRestrictedKey, keysOf, planCredentialChange, ssoKeyOf } from './accounts/keys.ts';
 export { isSignedOut } from './accounts/sessions.ts';
 export { isAccountOpen, isBlocked, isSuspended, withoutCredentials } from './accounts/suspensions.ts';
@@ -38,10 +39,12 @@ export { SMALL_CLUSTER_NODES } from './nodes/membership.ts';
 export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
 export type { WriterNote } from './ownership/named-writers.ts';
 export type {
+  AccountCopy,
   FreedSpace,
   GcCycleStart,
   GcRecord,
   LogEnd,
+  NamedKey,
   NodeRecord,
   Removal,
   Replica,

@@ -141,8 +141,17 @@ export const replica = z.strictObject({
 
 export type Replica = Frozen<z.output<typeof replica>>;
 
-/** `successor` is the name that the volume's successor had at that time. */
-export const replacement = z.strictObject({ successor: z.string(), replacedAt: time });
+/** `successor` is the name that the volume's successor had at that time. A promoted one continues from `backup`. */
+export const replacement = z.strictObject({ successor: z.string(), replacedAt: time, backup: z.string().optional() });
+
+/** A volume as its restore or promotion has left it. It is unwritten while its map has this root. */
+export const restoredState = z.strictObject({
+  /** The point in time of the backup, which the target may no longer have. */
+  snapshotAt: time,
+  root: pageRef.nullable(),
+  sizeBytes: counter,
+  isPromoted: z.boolean(),
+});
 
 export const volumeRecord = z.strictObject({
   id: volumeId,
@@ -241,6 +250,7 @@ export const volumeRecord = z.strictObject({
   replica: replica.optional(),
   /** Set while the volume refuses writers, because another one has taken its place; see `replaced.ts`. */
   replaced: replacement.optional(),
+  restoredState: restoredState.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;
@@ -366,12 +376,18 @@ export const userRecord = z.strictObject({
 
 export type User = Frozen<z.output<typeof userRecord>>;
 
+/** The backup of another cluster from which an account was restored; see `accounts/copies.ts`. */
+export const accountCopy = z.strictObject({ clusterId: z.string(), backupAt: time });
+
+export type AccountCopy = Frozen<z.output<typeof accountCopy>>;
+
 /** See `accounts.ts`. */
 export const accountIdentity = z.strictObject({
   name: z.string(),
   accountId: z.string(),
   /** Set from the account's restore until it has its users. */
   reserved: z.literal(true).optional(),
+  copy: accountCopy.optional(),
 });
 
 export type AccountIdentity = Frozen<z.output<typeof accountIdentity>>;

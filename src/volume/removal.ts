@@ -1,5 +1,6 @@
 /** The owner's part of a removal. */
-import { ArchipelagoError, type Epoch, supports } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, type PageRef, supports } from '../base/index.ts';
+import { samePage } from '../mapper/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
@@ -17,6 +18,8 @@ export interface RemovedVolume {
 export interface RemovalOptions {
   /** Moves the volume to the trash, from level 4 on. Without it, the removal is permanent. */
   readonly trash?: { readonly removedAt: string; readonly retentionMs: number };
+  /** From level 7, with `trash`: the removal fails with `conflict` unless the map has this root. */
+  readonly unchanged?: { readonly root: PageRef | null };
 }
 
 /** Removes a volume that has no attached clients, either here or on other nodes (`otherClients`). */
@@ -24,7 +27,7 @@ export function removeVolume(
   context: VolumeContext,
   volume: Volume,
   otherClients: () => number,
-  { trash }: RemovalOptions = {},
+  { trash, unchanged }: RemovalOptions = {},
 ): Promise<RemovedVolume> {
   return volume.exclusively(async () => {
     const { id } = volume.record;
@@ -32,6 +35,8 @@ export function removeVolume(
       refuseClients(volume.record, volume.clients + otherClients());
       if (trash === undefined) return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
       const isDrained = served !== null && (await drainForTrash(served));
+      if (unchanged && !(isDrained && samePage(await mapOf(served).checkpoint(), unchanged.root)))
+        throw new ArchipelagoError('conflict', `volume '${volume.record.name}' may have been written since its check`);
       return context.registry.propose<'trash'>({ type: 'trash', id, epoch, isDrained, ...trash, blocks });
     };
     await waitForDetach(context, () => volume.clients + otherClients());

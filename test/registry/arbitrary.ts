@@ -1,6 +1,7 @@
 /** Generators of random commands: arbitrary ones, and plausible ones that include late and invalid proposals. */
 
 import fc from 'fast-check';
+import { digestOfUsers } from '../../src/registry/accounts/copies.ts';
 import type { Command } from '../../src/registry/commands.ts';
 import { SCRUB_START } from '../../src/registry/health/scrub.ts';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
@@ -434,6 +435,9 @@ const TYPES: [Command['type'], number][] = [
   ['forgetAccount', 2],
   ['reserveAccount', 2],
   ['addRestoredUsers', 2],
+  ['markAccountCopies', 1],
+  ['replaceRestoredUser', 1],
+  ['removeRestoredUsers', 1],
   ['beginSiteRestore', 2],
   ['restoreToken', 2],
   ['completeSiteRestore', 2],
@@ -797,6 +801,15 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       const users = [{ account: node, name: 'admin', role: 'owner', keyHash: 'hash', changedAtMs: 1 } as const];
       return { type, name: node, accountId: 'first', users, tokenSecret: 'ab'.repeat(32), isLast: flag };
     }
+    case 'markAccountCopies':
+      return { type, accounts: [{ name: node, accountId: 'first', copy: { clusterId: node, backupAt: NOON } }] };
+    case 'replaceRestoredUser': {
+      const [present = { account: node, name: 'admin', role: 'owner', changedAtMs: 1 } as const] = registry.users();
+      const user = { ...present, keyHash: 'other' };
+      return { type, user, expected: digestOfUsers(registry.users().slice(0, 1)) };
+    }
+    case 'removeRestoredUsers':
+      return { type, name: node, expected: digestOfUsers(flag ? registry.usersOf(node) : []) };
     case 'beginSiteRestore':
       return { type, startedAt: NOON, clusterId: node, scheduleIds: [RUN.scheduleId] };
     case 'restoreToken':

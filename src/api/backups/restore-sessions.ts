@@ -1,7 +1,7 @@
 /** The cluster's side of a restore. The client writes hidden volumes through NBD, and then publishes them. */
 import { accountName, blockSize, forceName, volumeName, volumeSize } from '../fields.ts';
 import type { Infer, Operations, Zod } from '../operation.ts';
-import { recordId, volumeDescription } from '../volumes/descriptions.ts';
+import { presentVolume, recordId, volumeDescription } from '../volumes/descriptions.ts';
 import { volumeView } from '../volumes/volumes.ts';
 
 export const MAX_MERGED_BLOCKS = 1024;
@@ -22,7 +22,10 @@ export type Publication = Infer<typeof publication>;
 const publication = (z: Zod) =>
   volumeDescription(z)
     .omit({ kind: true, ancestorIds: true, image: true })
-    .extend({ hasLoss: z.boolean().describe('parts of the backup were lost') });
+    .extend({
+      hasLoss: z.boolean().describe('parts of the backup were lost'),
+      snapshotAt: z.iso.datetime().optional().describe('the point in time of the backup; since 0.7.0'),
+    });
 
 export const restoreSessionOperations = {
   describeVolumes: {
@@ -33,7 +36,7 @@ export const restoreSessionOperations = {
         after: volumeName(z).optional().describe('the last name of the previous page'),
         trashedAfter: recordId(z).optional().describe('list the trash instead, above this id; since 0.6.0'),
       }),
-    response: (z) => z.array(volumeDescription(z)),
+    response: (z) => z.array(presentVolume(z)),
   },
   beginRestore: {
     route: 'POST /v1/restore-sessions',

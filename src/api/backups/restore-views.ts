@@ -39,7 +39,9 @@ export const restoredItem = (z: Zod) =>
     backup: backupId(z),
     state: z
       .enum(['planned', 'restored', 'present', 'conflict', 'failed'])
-      .describe('`present`: it still exists, or was restored before; `conflict`: another volume has its name'),
+      .describe(
+        '`present`: it still exists, or was restored before; `conflict`: an older copy or another volume has its place',
+      ),
     problem: z.string().nullable(),
     dataBytes: z.number(),
     oldId: z.string(),

@@ -29,7 +29,7 @@ const siteKey = (z: Zod) =>
     s3SecretKey: hex(z, 40).nullable(),
   });
 
-const siteUser = (z: Zod) =>
+export const siteUser = (z: Zod) =>
   z.object({
     account: accountName(z),
     name: z.string().max(64),
@@ -49,7 +49,7 @@ const siteUser = (z: Zod) =>
       .describe('since 0.6.0'),
   });
 
-const siteToken = (z: Zod) =>
+export const siteToken = (z: Zod) =>
   z.object({
     tokenId: hex(z, 16),
     name: z.string().max(64),
@@ -191,7 +191,11 @@ export const siteStateOperations = {
   completeSiteRestore: {
     route: 'POST /v1/site/completion',
     summary: 'Record that a site restore has returned everything, which allows its confirmation',
-    body: (z) => z.strictObject({ startedAt: z.iso.datetime() }),
+    body: (z) =>
+      z.strictObject({
+        startedAt: z.iso.datetime(),
+        isUnchanged: z.boolean().optional().describe('it has restored nothing, and is confirmed at once; since 0.7.0'),
+      }),
     response: (z) => z.object({ startedAt: z.string() }),
   },
   beginSiteSession: {

@@ -79,6 +79,7 @@ export const siteRestoreRequest = (z: Zod) =>
       .describe('accounts whose present tenant gets the data, although the backup records another one'),
     withAccess: option(z, 'also restore users, keys, links and grants, as `all` does'),
     withRevokedAccess: option(z, 'also restore grants and keys that may have been revoked; since 0.6.0'),
+    replaceOlder: option(z, 'replace what an earlier restore has left; needs `withAccess`; since 0.7.0'),
     acceptLoss: option(z, 'restore what is intact of damaged backups'),
     dryRun: option(z, 'only return the plan'),
   });

@@ -29,3 +29,13 @@ export const volumeDescription = (z: Zod) =>
     kind: z.enum(['volume', 'snapshot']),
     labels: z.record(z.string(), z.string()),
   });
+
+/** A description, and what only this cluster records. */
+export type PresentVolume = Infer<typeof presentVolume>;
+export const presentVolume = (z: Zod) =>
+  volumeDescription(z).extend({
+    restoredState: z
+      .object({ snapshotAt: timestamp(z).describe('of the backup that it had'), isPromoted: z.boolean() })
+      .optional()
+      .describe('since 0.7.0'),
+  });

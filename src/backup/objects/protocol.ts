@@ -3,9 +3,11 @@ import type { ObjectBackup, ObjectRestore } from '../../api/backups/objects.ts';
 import type {
   AccessOptions,
   BackupRow,
+  CopyOptions,
   ObjectKey,
   PendingDisk,
   PieceSource,
+  PresentName,
   RestoreScope,
   ScannedRow,
 } from '../../objects/index.ts';
@@ -21,6 +23,7 @@ export const MAX_RESCANNED_ROWS = 50_000;
 export interface RestoreOptions extends AccessOptions {
   readonly accounts: readonly (RestoredAccount & { readonly name: string })[];
   readonly undelete: boolean;
+  readonly copies?: CopyOptions | undefined;
   readonly dryRun: boolean;
   readonly acceptLoss: boolean;
 }
@@ -40,8 +43,12 @@ export const BACKUP_METHODS = {
 
 /** See `ObjectRestorer`. */
 export const RESTORE_METHODS = {
-  /** Version 0.5.0 returns nothing, and would take a folder for a whole bucket. */
-  beginRestore: call<RestoreOptions, { restoresFolders: true } | undefined>(),
+  /** Version 0.5.0 returns nothing, and would take a folder for a whole bucket. Version 0.6.0 finds no copies. */
+  beginRestore: call<RestoreOptions, { restoresFolders: true; findsCopies?: true } | undefined>(),
+  /** Returns the next names of the compared accounts, and none at the end. */
+  scanPresent: call<None, PresentName[]>(),
+  /** Returns false if a version stays. `removesBucket` applies once the bucket is empty. */
+  removeCopy: call<{ present: PresentName; removesBucket: boolean }, boolean>(),
   plan: call<{ rows: BackupRow[]; scope: RestoreScope }, number[]>(),
   write: call<Uint8Array>(),
   endBatches: call<None, PendingDisk[]>(),

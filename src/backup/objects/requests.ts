@@ -1,5 +1,5 @@
 /** The requests to back up and to restore objects. */
-import type { AccessOptions } from '../../objects/index.ts';
+import type { AccessOptions, CopyOptions } from '../../objects/index.ts';
 import type { Header } from '../manifest.ts';
 import type { ChunkHashes } from '../table.ts';
 
@@ -57,6 +57,7 @@ export interface ObjectRestoreRequest extends Pick<AccessOptions, 'withRevokedAc
   readonly laterBackups?: readonly LaterObjects[] | undefined;
   /** An object that a later delete marker hides returns as a new version. */
   readonly undelete?: boolean | undefined;
+  readonly copies?: CopyOptions | undefined;
   readonly dryRun?: boolean | undefined;
   /** Also restores the objects of a bucket whose settings are lost, and closes it until its owner sets a policy. */
   readonly acceptLoss?: boolean | undefined;

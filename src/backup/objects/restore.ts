@@ -1,9 +1,10 @@
 /** Restores objects. The node decides which of them it lacks, so a repeated restore reads only the remaining data. */
-import { MAX_LISTED_PROBLEMS, type ObjectRestore } from '../../api/backups/objects.ts';
+import { MAX_LISTED_PROBLEMS, type ObjectProblems, type ObjectRestore } from '../../api/backups/objects.ts';
 import { ArchipelagoError, assert, settleAll } from '../../base/index.ts';
 import type { PendingDisk } from '../../objects/index.ts';
 import type { ChunkHashes } from '../table.ts';
 import { LaterRevocations } from './later/revocations.ts';
+import { OlderCopies } from './older-copies.ts';
 import { rangeOf } from './parts.ts';
 import { encodePieces, type RestoreOptions } from './protocol.ts';
 import type { DiskObject, ObjectRestoreRequest } from './requests.ts';
@@ -30,10 +31,11 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
         hint: 'update the node, or restore the whole bucket',
       });
     const later = new LaterRevocations(request, context);
-    const filtered = selections.map(({ scope, rows }) => ({
-      scope,
-      rows: later.filter(rows, scope.level === 'account'),
-    }));
+    const older = new OlderCopies(request, context);
+    const filtered = selections.map(({ scope, rows: all }) => {
+      const rows = later.filter(all, scope.level === 'account');
+      return { scope, rows: request.copies && node?.findsCopies ? older.filter(rows) : rows };
+    });
     await restoreRows(filtered, stored, context);
     const pending = await call('endBatches', {});
     const problems = pending.map(() => 'its snapshot was not restored');
@@ -50,16 +52,18 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
     if (request.object === undefined)
       for (const kind of ['temporaryUrlKeys', 'publicLinks', 'grants'] as const)
         report.omitted[kind] += later.omitted[kind];
-    const { count, first } = later.withheld.view;
-    report.changed = {
-      count: report.changed.count + count,
-      first: [...first, ...report.changed.first].slice(0, MAX_LISTED_PROBLEMS),
-    };
+    report.changed = joinProblems([later.withheld.view, older.changed.view, report.changed]);
+    report.conflicts = joinProblems([older.conflicts.view, report.conflicts]);
     return report;
   });
   assert(result !== null, 'a restore has a transfer process');
   return result;
 }
+
+const joinProblems = (lists: readonly ObjectProblems[]): ObjectProblems => ({
+  count: lists.reduce((sum, { count }) => sum + count, 0),
+  first: lists.flatMap(({ first }) => first).slice(0, MAX_LISTED_PROBLEMS),
+});
 
 function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
   const { withAccess, trusted, replacedUsers = [], undelete = false, dryRun = false, acceptLoss = false } = request;
@@ -73,6 +77,7 @@ function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
     resetAccounts: request.resetAccounts,
     withRevokedAccess: request.withRevokedAccess,
     isUnrecorded: request.isUnrecorded,
+    copies: request.copies,
     undelete,
     dryRun,
     acceptLoss,

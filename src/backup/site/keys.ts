@@ -5,6 +5,9 @@ import type { Catalog } from './catalog.ts';
 export type Secrets = NonNullable<Catalog['secrets']>;
 export type SiteUser = Secrets['users'][number];
 
+/** A user with all its named keys takes up to 40 KB of a request, which must not exceed 1 MiB. */
+export const BATCH_WITH_KEYS = 20;
+
 export const fullNameOf = ({ account, name }: SiteUser): string => `${account}:${name}`;
 
 export const usersIn = (secrets: Catalog['secrets'] | undefined): SiteUser[] => [

@@ -2,7 +2,7 @@
  * Restores a site, or a part of it. Every step skips what exists, so a repeated restore resumes. Accounts come first,
  * which reserves their names. Keys come last, so that no client takes a half-restored bucket for the truth.
  */
-import type { Output } from '../../api/admin.ts';
+import type { SiteCopies } from '../../api/backups/copies.ts';
 import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts';
 import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
 import { ArchipelagoError, batchesOf, requireFeature, supports } from '../../base/index.ts';
@@ -15,7 +15,8 @@ import { withRestoreLease } from '../restore-leases.ts';
 import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
 import { describeGrants, hasGrants, narrowGrants, readCounterparts, recordsIn } from '../volumes/grants.ts';
-import { planRestore } from '../volumes/plan.ts';
+import { describeRemovedCopies, type OlderCopyPolicy } from '../volumes/older-copies.ts';
+import { describeCluster, planRestore } from '../volumes/plan.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {
   accountOf,
@@ -25,26 +26,13 @@ import {
   type SiteVolume,
   withoutAccount,
 } from './contents.ts';
-import {
-  afterReset,
-  fullNameOf,
-  keyNamesOf,
-  needsNamedKeys,
-  type SiteUser,
-  suspendedFirst,
-  usersIn,
-  withoutKeys,
-} from './keys.ts';
+import { CredentialRestorer } from './credentials.ts';
 import { type LaterRecords, readLaterRuns } from './later-runs.ts';
+import { OlderAccounts, readCopies, type Tenant } from './older-accounts.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
 import { chooseSource, type RestoreSource, returnsAccess } from './source.ts';
-
-/** A user with all its named keys takes up to 40 KB of a request, which must not exceed 1 MiB. */
-const BATCH_WITH_KEYS = 20;
-
-type Tenant = Output<'restoreAccounts'>[number];
 
 export async function restoreSite(request: SiteRestoreRequest, outer: ClusterContext): Promise<SiteRestore> {
   const context = salvaging(request, outer);
@@ -53,20 +41,24 @@ export async function restoreSite(request: SiteRestoreRequest, outer: ClusterCon
   const { level } = await client.request('clusterStatus', {}, { signal });
   requireFeature(level, 'siteBackups', 'the restore of a site, an account or objects');
   const { clusterId } = await client.request('whoAmI', {}, { signal });
-  const cluster =
-    request.cluster ?? (request.all && request.run === undefined ? await promotedFrom(level, context) : undefined);
+  if (request.replaceOlder) requireFeature(level, 'restoredCopies', '--replace-older');
+  const standby = await findPromotion(level, context);
+  const isFollowed = request.all && request.run === undefined && standby?.targetId === context.target.identity.id;
+  const cluster = request.cluster ?? ((isFollowed && standby?.sourceClusterId) || undefined);
   const source = await chooseSource({ ...request, cluster }, clusterId, context);
-  const restorer = new SiteRestorer(request, scope, source, level, context);
+  const policy: OlderCopyPolicy = {
+    olderCopies: request.replaceOlder ? 'replace' : request.acceptLoss ? 'keep' : undefined,
+    promotion: standby?.sourceClusterId === source.clusterId ? standby : undefined,
+  };
+  const restorer = new SiteRestorer(request, scope, source, { level, policy }, context);
   const run = () => restorer.run(source.clusterId === clusterId);
   return request.dryRun ? run() : withLeases(restorer.leasedIds(), context, run);
 }
 
-/** Returns the cluster whose standby this one was, if the target is the one that it has followed. */
-async function promotedFrom(level: number, { client, signal, target }: ClusterContext): Promise<string | undefined> {
-  if (!supports(level, 'standby')) return undefined;
-  const standby = await client.request('standbyStatus', {}, { signal });
-  const isFollowed = standby.state === 'promoted' && standby.targetId === target.identity.id;
-  return (isFollowed && standby.sourceClusterId) || undefined;
+/** Returns the standby that this cluster was, if it has been promoted. */
+async function findPromotion(level: number, { client, signal }: ClusterContext) {
+  const standby = supports(level, 'standby') ? await client.request('standbyStatus', {}, { signal }) : null;
+  return standby?.state === 'promoted' ? standby : null;
 }
 
 function withLeases<Result>(
@@ -82,6 +74,7 @@ class SiteRestorer {
   private readonly scope: Scope;
   private readonly source: RestoreSource;
   private readonly level: number;
+  private readonly policy: OlderCopyPolicy;
   private readonly context: ClusterContext;
   private readonly step: () => ClusterContext;
   private readonly contents: SiteContents;
@@ -90,6 +83,8 @@ class SiteRestorer {
   private readonly withAccess: boolean;
   /** Empty unless the restore returns access. */
   private later: LaterRecords = { secrets: null, volumes: [], resets: [], backups: [] };
+  /** Null unless the restore has whole accounts of another cluster. */
+  private older: OlderAccounts | null = null;
   /** The selected accounts that no other tenant has. */
   private readonly tenants = new Map<string, Tenant>();
   private readonly result: Pick<SiteRestore, 'volumes' | 'objects' | 'settings' | 'failures' | 'keys'> = {
@@ -103,13 +98,14 @@ class SiteRestorer {
     request: SiteRestoreRequest,
     scope: Scope,
     source: RestoreSource,
-    level: number,
+    { level, policy }: { level: number; policy: OlderCopyPolicy },
     context: ClusterContext,
   ) {
     this.request = request;
     this.scope = scope;
     this.source = source;
     this.level = level;
+    this.policy = policy;
     this.context = context;
     this.step = stepsOf(context);
     this.contents = contentsOf(source);
@@ -130,16 +126,23 @@ class SiteRestorer {
     if (!this.request.acceptLoss) await this.refuseStaleVolumes();
     // It precedes every change, because it fails if a later run is unreadable.
     if (this.withAccess) this.later = await readLaterRuns(contents, source, this.context);
+    const copies = selection.hasUsers ? await readCopies(this.context) : null;
+    if (copies !== null && !isSameCluster) this.older = this.compareAccounts(copies);
     const startedAt = isSite ? await this.restoreSettings() : null;
     await this.restoreAccounts();
+    await this.older?.mark(this.tenants.values(), false);
     const objects = selection.hasObjects ? this.checkObjects() : null;
     if (objects === null) await this.restoreVolumes([]);
     else await this.restoreObjects(objects);
-    if (selection.hasUsers && this.withAccess) await this.restoreUsers();
-    // A token that the backed-up cluster itself lacks has been revoked.
-    if (isSite && (!isSameCluster || this.request.withRevokedAccess)) await this.restoreTokens();
+    await this.restoreCredentials(isSameCluster);
+    if (isSite && !isSameCluster) await this.reportRemovedVolumes();
+    if (this.withAccess && (isSuccess(result) || this.request.replaceOlder))
+      await this.older?.mark(this.tenants.values(), true);
+    const isUnchanged = copies?.awaitsConfirmation === false && isSuccess(result) && !hasRestored(result);
     if (startedAt !== null && !dryRun && isSuccess(result))
-      await this.context.client.request('completeSiteRestore', { body: { startedAt } });
+      await this.context.client.request('completeSiteRestore', {
+        body: { startedAt, ...(isUnchanged && { isUnchanged }) },
+      });
     const run = (contents.site ?? source.runs.at(-1))?.view ?? null;
     const unfinished =
       run?.finishedAt === null ? [`run ${run.id} had not finished; what it lacks comes from earlier backups`] : [];
@@ -151,8 +154,28 @@ class SiteRestorer {
       ...result,
       omitted: omissionsOfRestore({ scope, contents, selection, withAccess: this.withAccess, ...result }),
       warnings: [...new Set(source.warnings), ...unfinished],
-      needsConfirmation: isSite || (result.objects?.pausedBuckets ?? 0) > 0,
+      needsConfirmation: isSite ? !isUnchanged : (result.objects?.pausedBuckets ?? 0) > 0,
     };
+  }
+
+  private compareAccounts(copies: SiteCopies): OlderAccounts | null {
+    const { source, contents, level, dryRun, request } = this;
+    const backupAt = contents.site?.catalog.at;
+    if (backupAt === undefined) return null;
+    const options = { clusterId: source.clusterId, backupAt, level, dryRun, replaces: request.replaceOlder === true };
+    return new OlderAccounts(copies, options, this.context);
+  }
+
+  /** The accounts that an earlier restore has left, and that the source has removed. */
+  private get removedAccounts(): string[] {
+    return (this.scope.kind === 'site' && this.older?.findRemoved(this.contents.accounts)) || [];
+  }
+
+  private async reportRemovedVolumes(): Promise<void> {
+    const { source, contents, context } = this;
+    if (contents.site === null) return;
+    const ids = new Set(contents.volumes.map(({ description }) => description.id));
+    source.warnings.push(...describeRemovedCopies(await describeCluster(context), source.clusterId, ids));
   }
 
   /** Precedes every change, because a repeated restore would not replace the old data. */
@@ -160,7 +183,7 @@ class SiteRestorer {
     const stale = this.selection.volumes.filter(({ staleness }) => staleness !== undefined);
     if (stale.length === 0) return;
     const items = stale.map(({ header, description }) => ({ backup: header!.id, description }));
-    const { results } = await planRestore(this.source.clusterId, items, this.context);
+    const { results } = await planRestore({ clusterId: this.source.clusterId, items, ...this.policy }, this.context);
     const [first, ...others] = stale.filter((_, place) => results[place]!.state !== 'present');
     if (first === undefined) return;
     const more = others.length === 0 ? '' : `; ${others.length} more would also lack days of backups`;
@@ -245,6 +268,8 @@ class SiteRestorer {
     const others = withAccess ? [...valid].filter((name) => !this.tenants.has(name)) : [];
     for await (const { name, state } of this.claim(others, true)) if (state === 'present') trusted.add(name);
     const backupAtMs = this.trustedTimeOf(at);
+    // A name that an incomplete backup lacks may exist at the source.
+    const compared = this.contents.site!.view.objects === null ? [] : [...accounts.keys(), ...this.removedAccounts];
     this.result.objects = await restoreObjects(
       {
         parts,
@@ -252,6 +277,7 @@ class SiteRestorer {
         ...(scope.kind === 'objects' && { bucket: scope.bucket, object: scope.object }),
         withAccess,
         trusted,
+        copies: this.older?.objectOptions(compared),
         undelete: scope.kind !== 'site',
         replacedUsers: await this.usersChangedSince(at),
         backupAtMs,
@@ -292,6 +318,7 @@ class SiteRestorer {
       return header ? { backup: header.id, description: { ...description, access }, isSelected: !!volume } : [];
     });
     const request = {
+      ...this.policy,
       clusterId: this.source.clusterId,
       items,
       disks,
@@ -303,7 +330,7 @@ class SiteRestorer {
       const { header, warnings, description } = selected.get(item.oldId)!;
       const isNew = withAccess && (item.state === 'planned' || item.state === 'restored');
       const grants = isNew ? describeGrants(description.access, remaining.get(item.oldId) ?? description.access) : [];
-      return { ...item, snapshotAt: header!.snapshotAt, warnings: [...warnings, ...item.warnings, ...grants] };
+      return { snapshotAt: header!.snapshotAt, ...item, warnings: [...warnings, ...item.warnings, ...grants] };
     });
     // A volume that was never lost has no data from a backup.
     const restored = result.volumes.filter(({ oldHandle, newHandle }) => oldHandle !== newHandle);
@@ -334,62 +361,17 @@ class SiteRestorer {
     return { ...volume, description: { ...volume.description, accountId: tenant.accountId } };
   }
 
-  /** A user that an open account lacks has been removed, and returns only on request, without keys. */
-  private async restoreUsers(): Promise<void> {
-    const { client, signal } = this.context;
-    const { accounts = [], secrets, at } = this.contents.site?.catalog ?? {};
-    if (!secrets || at === undefined) return;
-    const { level, later } = this;
-    const backedUp = new Map(usersIn(secrets).map((user) => [fullNameOf(user), user]));
-    const vetted = suspendedFirst(usersIn(later.secrets));
-    const { tokenSecret } = later.secrets!;
-    const hasKeys = vetted.some((user) => needsNamedKeys(user) && this.tenants.has(user.account));
-    if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
-    const backupAtMs = this.trustedTimeOf(at);
-    const resetAccounts = this.accountsResetSince(backupAtMs);
-    const inUse = await this.findAccountsInUse();
-    // The node leaves a present user as it is.
-    const remaining = vetted
-      .map((user) => (resetAccounts.includes(user.account) ? afterReset(user) : user))
-      .map((user) => (inUse.has(user.account) ? withoutKeys(user) : user));
-    const usersOf = Map.groupBy(remaining, ({ account }) => account);
-    // A node of version 0.5.0 refuses the field.
-    const resetCheck = supports(level, 'namedKeys') ? { backupAt: new Date(backupAtMs).toISOString() } : {};
-    for (const { name, accountId } of accounts) {
-      const tenant = this.tenants.get(name);
-      if (tenant === undefined || this.contents.accounts.get(name) !== accountId) continue;
-      const isWanted = tenant.isReused ? this.request.withAccess : tenant.isReserved || this.request.withAccess;
-      const batches = [...batchesOf(usersOf.get(name) ?? [], hasKeys ? BATCH_WITH_KEYS : MAX_SITE_BATCH)];
-      for (const users of batches) {
-        const body = {
-          name,
-          accountId: tenant.accountId ?? accountId,
-          secrets: { users, tokenSecret: this.scope.kind === 'site' ? tokenSecret : null },
-          isLast: users === batches.at(-1),
-          ...resetCheck,
-          dryRun: this.dryRun || !isWanted,
-        };
-        const results = await client.request('restoreUsers', { body }, { signal });
-        for (const [place, { isReset, ...user }] of results.entries()) {
-          if (isWanted && user.state !== 'present')
-            this.reportKeys(backedUp.get(fullNameOf(users[place]!))!, users[place]!, isReset);
-          const problem = 'the account is in use without this user; --with-access restores it';
-          this.result.settings.push(
-            isWanted || user.state === 'present' ? user : { ...user, state: 'skipped', problem },
-          );
-        }
-      }
+  private async restoreCredentials(isSameCluster: boolean): Promise<void> {
+    const { request, dryRun, level, contents, later, tenants, older, removedAccounts, result } = this;
+    const isSite = this.scope.kind === 'site';
+    const state = { request, isSite, dryRun, level, contents, later, tenants, older, removedAccounts, result };
+    const restorer = new CredentialRestorer(state, this.context);
+    if (this.selection.hasUsers && this.withAccess && contents.site !== null) {
+      const backupAtMs = this.trustedTimeOf(contents.site.catalog.at);
+      await restorer.restoreUsers(backupAtMs, this.accountsResetSince(backupAtMs));
     }
-  }
-
-  /** Returns the open accounts that have a user, whose missing users therefore count as removed. */
-  private async findAccountsInUse(): Promise<Set<string>> {
-    const { client, signal } = this.context;
-    if (this.request.withRevokedAccess) return new Set();
-    const open = [...this.tenants.values()].filter(({ isReserved }) => !isReserved);
-    const users = open.length === 0 ? [] : await client.request('listUsers', {}, { signal });
-    const withUsers = new Set(users.map(({ account }) => account));
-    return new Set(open.map(({ name }) => name).filter((name) => withUsers.has(name)));
+    // A token that the backed-up cluster itself lacks has been revoked.
+    if (isSite && (!isSameCluster || request.withRevokedAccess)) await restorer.restoreTokens();
   }
 
   private accountsResetSince(timeMs: number): string[] {
@@ -400,26 +382,12 @@ class SiteRestorer {
   private trustedTimeOf(at: string): number {
     return isFuture(at, this.context.clock.wallMs()) ? 0 : Date.parse(at);
   }
+}
 
-  private reportKeys(backedUp: SiteUser, restored: SiteUser, isReset = false): void {
-    const unconfirmed = keyNamesOf(isReset ? afterReset(restored) : restored);
-    const revoked = keyNamesOf(backedUp).filter((name) => !unconfirmed.includes(name));
-    this.result.keys ??= [];
-    this.result.keys.push({ user: fullNameOf(restored), unconfirmed, revoked });
-  }
-
-  private async restoreTokens(): Promise<void> {
-    const { client, signal } = this.context;
-    const secrets = this.contents.site?.catalog.secrets;
-    const valid = this.later.secrets?.tokens ?? [];
-    for (const { name } of secrets?.tokens.filter((token) => !valid.includes(token)) ?? [])
-      this.result.settings.push({ kind: 'token', name, state: 'skipped', problem: 'a later run shows it as revoked' });
-    const body = { secrets: valid, dryRun: this.dryRun };
-    for (const token of await client.request('restoreTokens', { body }, { signal })) {
-      const isNew = token.state === 'planned' || token.state === 'restored';
-      this.result.settings.push(isNew ? { ...token, problem: 'it may have been revoked after the last run' } : token);
-    }
-  }
+function hasRestored({ volumes, objects, settings }: SiteRestorer['result']): boolean {
+  const { buckets = 0, objects: current = 0, versions = 0 } = objects?.restored ?? {};
+  const isNew = ({ state }: { state: string }) => state === 'restored' || state === 'planned';
+  return buckets + current + versions + (objects?.addedSettings ?? 0) > 0 || [...volumes, ...settings].some(isNew);
 }
 
 function isSuccess({ volumes, objects, settings, failures }: SiteRestorer['result']): boolean {

@@ -19,6 +19,8 @@ export function parseScope(request: SiteRestoreRequest): Scope {
     throw invalid('a restore takes exactly one of the whole site, an account and an object path');
   if (request.at !== undefined && request.run !== undefined) throw invalid('a restore takes a time or a run, not both');
   if (request.withRevokedAccess && !request.withAccess) throw invalid('--with-revoked-access needs --with-access');
+  if (request.replaceOlder && !request.withAccess) throw invalid('--replace-older needs --with-access');
+  if (request.replaceOlder && path !== undefined) throw invalid('--replace-older needs --all or --account');
   if (hasLabels && !all) throw invalid('labels select volumes only in the restore of the whole site');
   if (path !== undefined) return parsePaths(path, newPath ?? path, request);
   if (recursive) throw invalid('a recursive restore needs an object path');

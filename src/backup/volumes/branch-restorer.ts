@@ -194,6 +194,7 @@ export class BranchRestorer {
       id,
       access: withAccess ? description.access : [],
       restoredFrom: { clusterId, id: description.id, backup: header.id },
+      snapshotAt: header.snapshotAt,
       hasLoss: result.lostRanges.length > 0,
     };
   }

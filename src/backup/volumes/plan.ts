@@ -1,6 +1,6 @@
 /** Compares the items of a restore with the volumes that the cluster has. */
 import type { RestoredItem } from '../../api/backups/restore-views.ts';
-import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
+import type { PresentVolume, VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { ACCOUNT_LABEL, CLAIM_LABEL, DOUBT_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
@@ -9,6 +9,24 @@ import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import type { RestoreItem } from './items.ts';
 import { filterLabels, handleOf, isBinding, restorableLabels } from './labels.ts';
+import {
+  asideNameOf,
+  type CopyAge,
+  compareCopies,
+  exceedsGrants,
+  findOutdated,
+  isSetAside,
+  type OlderCopyPolicy,
+  type OutdatedCopy,
+} from './older-copies.ts';
+
+/** `snapshotAt` is set for a present copy that has the data of another backup. */
+export type PlannedResult = RestoredItem & { snapshotAt?: string };
+
+export interface PlanRequest extends OlderCopyPolicy {
+  readonly clusterId: string;
+  readonly items: readonly RestoreItem[];
+}
 
 export interface PlannedItem {
   /** With the labels that it will get. */
@@ -16,8 +34,8 @@ export interface PlannedItem {
   readonly header: Header;
   readonly isSelected: boolean;
   /** The restore updates it. */
-  readonly result: RestoredItem;
-  /** The id of its counterpart in this cluster, once there is one that can be cloned. */
+  readonly result: PlannedResult;
+  /** The id of its counterpart or of its older copy in this cluster, once there is one that can be cloned. */
   localId: string | null;
 }
 
@@ -29,26 +47,29 @@ export interface RestorePlan {
   /** Those with a readable header, in the order of the request. */
   readonly items: readonly PlannedItem[];
   /** One for each selected item. */
-  readonly results: RestoredItem[];
+  readonly results: PlannedResult[];
+  /** The copies that must be set aside first. The plan assumes that they are. */
+  readonly outdated: readonly OutdatedCopy[];
   /** The unused first volume and its new name, if an item needs the old one. A removal could lose a late write. */
   readonly displaced: { readonly id: string; readonly name: string } | null;
 }
 
 /** Changes nothing. */
-export async function planRestore(
-  clusterId: string,
-  items: readonly RestoreItem[],
-  context: ClusterContext,
-): Promise<RestorePlan> {
+export async function planRestore(request: PlanRequest, context: ClusterContext): Promise<RestorePlan> {
+  const { clusterId, items } = request;
   const { clusterId: localCluster } = await context.client.request('identity');
   const existing = await describeCluster(context);
   const unused = clusterId === localCluster ? null : await findUnusedFirstVolume(existing, context);
-  const inventory = new Inventory(
-    clusterId,
-    localCluster,
-    existing.filter((volume) => volume !== unused),
-  );
+  const copies = existing.filter(({ restoredFrom }) => restoredFrom?.clusterId === clusterId);
+  const ages = await compareCopies(copies, items, request, context);
+  const outdated = request.olderCopies === 'replace' ? findOutdated(copies, items, ages) : [];
+  const leaving = new Set([unused, ...outdated.map(({ copy }) => copy)]);
+  const staying = existing.filter((volume) => !leaving.has(volume));
+  const inventory = new Inventory(request, localCluster, staying, ages);
   const compared = items.map((item) => inventory.compare(item));
+  const resultsById = new Map(compared.map(({ result }) => [result.oldId, result]));
+  for (const { copy, successor } of outdated)
+    resultsById.get(successor.id)!.warnings.push(`the older copy would keep its data as '${asideNameOf(copy)}'`);
   const headers = new Map<string, Header>();
   await forEachBounded(compared, PARALLEL_REQUESTS, async ({ result }) => {
     context.signal.throwIfAborted();
@@ -70,6 +91,7 @@ export async function planRestore(
   return {
     localCluster,
     items: readable,
+    outdated,
     results: compared.flatMap(({ isSelected, result }) => (isSelected ? result : [])),
     displaced: unused && planDisplacement(unused, readable, localCluster),
   };
@@ -93,8 +115,8 @@ export function markFailed(result: RestoredItem, problem: string): void {
   result.problem = problem;
 }
 
-export async function describeCluster({ client, signal }: ClusterContext): Promise<VolumeDescription[]> {
-  const all: VolumeDescription[] = [];
+export async function describeCluster({ client, signal }: ClusterContext): Promise<PresentVolume[]> {
+  const all: PresentVolume[] = [];
   for (;;) {
     const query = { after: all.at(-1)?.name };
     const page = await client.request('describeVolumes', { query }, { signal });
@@ -107,20 +129,39 @@ export async function describeCluster({ client, signal }: ClusterContext): Promi
 class Inventory {
   private readonly clusterId: string;
   private readonly localCluster: string;
-  private readonly originals = new Map<string, VolumeDescription>();
-  private readonly restored = new Map<string, VolumeDescription>();
+  private readonly keepsOlder: boolean;
+  private readonly ages: ReadonlyMap<string, CopyAge>;
+  private readonly originals = new Map<string, PresentVolume>();
+  private readonly restored = new Map<string, PresentVolume>();
+  /** The ids of the older copies that were set aside, by those of their sources. */
+  private readonly seeds = new Map<string, string>();
   /** Those that exist, and those that are planned. */
   private readonly names = new Set<string>();
   private readonly ganetiDisks = new Map<string | undefined, string>();
 
-  constructor(clusterId: string, localCluster: string, volumes: readonly VolumeDescription[]) {
+  constructor(
+    { clusterId, olderCopies }: PlanRequest,
+    localCluster: string,
+    volumes: readonly PresentVolume[],
+    ages: ReadonlyMap<string, CopyAge>,
+  ) {
     this.clusterId = clusterId;
     this.localCluster = localCluster;
-    for (const volume of volumes) {
-      const { id, name, labels, restoredFrom } = volume;
+    this.keepsOlder = olderCopies === 'keep';
+    this.ages = ages;
+    // Of several copies, the last one that was not set aside counts.
+    const inOrder = volumes.toSorted(
+      (a, b) => Number(isSetAside(b)) - Number(isSetAside(a)) || Number(a.id) - Number(b.id),
+    );
+    for (const volume of inOrder) {
+      const { id, kind, name, labels, restoredFrom } = volume;
       this.names.add(name);
       if (clusterId === localCluster) this.originals.set(id, volume);
-      if (restoredFrom?.clusterId === clusterId) this.restored.set(restoredFrom.id, volume);
+      const age = ages.get(id);
+      const isGone = isSetAside(volume) && (kind === 'snapshot' || (age?.isOlder === true && !age.isPromoted));
+      if (restoredFrom?.clusterId === clusterId && !isGone) this.restored.set(restoredFrom.id, volume);
+      if (restoredFrom?.clusterId === clusterId && isGone && kind === 'volume' && !(DOUBT_LABEL in labels))
+        this.seeds.set(restoredFrom.id, id);
       if (GANETI_LABEL in labels) this.ganetiDisks.set(labels[GANETI_LABEL], name);
     }
   }
@@ -129,31 +170,29 @@ class Inventory {
   compare({ backup, description, isSelected = true }: RestoreItem): Omit<PlannedItem, 'header'> {
     const { clusterId, localCluster } = this;
     const { id, name, kind } = description;
-    const present = this.counterpartOf(description);
-    const state = present ? 'present' : this.names.has(name) ? 'conflict' : 'planned';
+    const found = this.counterpartOf(description);
+    const age = found === this.restored.get(id) ? this.ages.get(found?.id ?? '') : undefined;
+    const isOlder = age?.isOlder === true && !age.isPromoted && !this.keepsOlder;
+    const present = isOlder ? undefined : found;
+    const state = present ? 'present' : isOlder || this.names.has(name) ? 'conflict' : 'planned';
     if (isSelected && state === 'planned') this.names.add(name);
-    const warnings: string[] = [];
-    if (present && present.name !== name) warnings.push(`it exists under the name '${present.name}'`);
-    if (present && kind === 'volume' && present === this.restored.get(id) && present.restoredFrom!.backup !== backup)
-      warnings.push(`it was restored from another backup, ${present.restoredFrom!.backup}`);
-    const account = description.labels[ACCOUNT_LABEL];
-    if (present && account !== undefined && present.labels[ACCOUNT_LABEL] !== account)
-      warnings.push(`it exists outside account '${account}'`);
-    if (present && description.access.some(({ client }) => !present.access.some((grant) => grant.client === client)))
-      warnings.push('it lacks access grants of the backup, and a restore changes no existing volume');
+    const warnings = present ? this.describeDifferences(present, description, age) : [];
+    const problem = isOlder
+      ? `${age.description}; --replace-older sets that aside, and --i-accept-loss keeps it`
+      : 'another volume or snapshot has this name; rename it, and repeat the restore';
     let labels = restorableLabels(description.labels, clusterId === localCluster ? null : clusterId);
     const holder = this.ganetiDisks.get(labels[GANETI_LABEL]);
     if (state === 'planned' && holder !== undefined) {
       labels = filterLabels(labels, (key) => !isBinding(key));
       warnings.push(`its Ganeti labels were left out, because '${holder}' is that disk now`);
     }
-    const result: RestoredItem = {
+    const result: PlannedResult = {
       name,
       kind,
       backup,
       state,
-      problem:
-        state === 'conflict' ? 'another volume or snapshot has this name; rename it, and repeat the restore' : null,
+      problem: state === 'conflict' ? problem : null,
+      ...(present && age?.description && { snapshotAt: age.snapshotAt ?? present.createdAt }),
       dataBytes: 0,
       oldId: id,
       id: present?.id ?? null,
@@ -163,11 +202,26 @@ class Inventory {
       lostRanges: [],
       warnings,
     };
-    const localId = present && !(DOUBT_LABEL in present.labels) ? present.id : null;
+    const seedId = state === 'planned' ? this.seeds.get(id) : undefined;
+    const localId = present && !(DOUBT_LABEL in present.labels) ? present.id : (seedId ?? null);
     return { description: { ...description, labels }, isSelected, result, localId };
   }
 
-  private counterpartOf({ id, kind, createdAt }: VolumeDescription): VolumeDescription | undefined {
+  private describeDifferences(present: PresentVolume, { id, name, labels, access }: VolumeDescription, age?: CopyAge) {
+    const account = labels[ACCOUNT_LABEL];
+    const lacksGrants = access.some(({ client }) => !present.access.some((grant) => grant.client === client));
+    return [
+      present.name !== name && `it exists under the name '${present.name}'`,
+      age?.description,
+      account !== undefined && present.labels[ACCOUNT_LABEL] !== account && `it exists outside account '${account}'`,
+      lacksGrants && 'it lacks access grants of the backup, and a restore changes no existing volume',
+      present === this.restored.get(id) &&
+        exceedsGrants(present.access, access) &&
+        'it has grants that the backup lacks',
+    ].flatMap((warning) => warning || []);
+  }
+
+  private counterpartOf({ id, kind, createdAt }: VolumeDescription): PresentVolume | undefined {
     const original = this.originals.get(id);
     // A cluster whose disks were rolled back uses the same ids again, but later.
     const found = original !== undefined && original.createdAt <= createdAt ? original : this.restored.get(id);

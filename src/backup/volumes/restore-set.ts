@@ -2,7 +2,6 @@
  * Restores volumes and snapshots of one cluster with their settings and relations, so that they share blocks again.
  * The cluster holds the only state: a repetition skips what exists, and overwrites nothing.
  */
-import type { RestoredItem } from '../../api/backups/restore-views.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { DiskObject } from '../objects/requests.ts';
@@ -11,23 +10,34 @@ import { type DiskCopies, findRelatives, restoreDiskCopies } from './disk-object
 import { restoreImageClones } from './image-clones.ts';
 import type { RestoreItem } from './items.ts';
 import { arrangeBranches, type Root } from './lineage.ts';
-import { isPending, type PlannedItem, planRestore, type RestorePlan } from './plan.ts';
+import { type OlderCopyPolicy, setAsideOutdated } from './older-copies.ts';
+import { isPending, type PlannedItem, type PlannedResult, planRestore, type RestorePlan } from './plan.ts';
 
-export interface VolumeSetRequest extends BranchOptions {
+export interface VolumeSetRequest extends BranchOptions, OlderCopyPolicy {
   readonly items: readonly RestoreItem[];
   readonly disks?: readonly DiskObject[] | undefined;
   readonly dryRun?: boolean | undefined;
 }
 
 /** Returns a result for each selected item. Damage and conflicts fail only the items that they concern. */
-export async function restoreVolumes(request: VolumeSetRequest, context: ClusterContext): Promise<RestoredItem[]> {
-  const plan = await planRestore(request.clusterId, request.items, context);
+export async function restoreVolumes(request: VolumeSetRequest, context: ClusterContext): Promise<PlannedResult[]> {
+  const plan = await planRestore(request, context);
   if (request.dryRun) return plan.results;
+  // What cannot be set aside is a conflict in the next plan.
+  const rest = { ...request, olderCopies: request.olderCopies === 'keep' ? request.olderCopies : undefined };
+  if (plan.outdated.length === 0) return restorePlanned(plan, rest, context);
+  const annotate = await setAsideOutdated(plan.outdated, request.clusterId, context);
+  const results = await restorePlanned(await planRestore(rest, context), rest, context);
+  results.forEach(annotate);
+  return results;
+}
+
+async function restorePlanned(plan: RestorePlan, request: VolumeSetRequest, context: ClusterContext) {
   await carryOut(plan, request, context);
   const { results } = plan;
   // A concurrent restore may have published a volume first, which fails it here together with its clones.
   while (results.some(({ state }) => state === 'failed')) {
-    const next = await planRestore(request.clusterId, request.items, context);
+    const next = await planRestore(request, context);
     const failed = [...next.results.entries()].filter(([place]) => results[place]!.state === 'failed');
     if (!failed.some(([, { state }]) => state === 'present')) break;
     await carryOut(next, { ...request, disks: [] }, context);

@@ -12,11 +12,23 @@ interface Counts {
 
 type ReportList = 'conflicts' | 'lost' | 'changed' | 'unconfirmedLinks' | 'unconfirmedGrants';
 
+/** Set in the restore of whole accounts from another cluster. */
+export interface CopyOptions {
+  /** The backed-up cluster. */
+  readonly clusterId: string;
+  /** The accounts whose objects are compared with the backup, also some that it lacks. */
+  readonly comparedAccounts: readonly string[];
+  /** Those of them that were restored from an earlier backup. */
+  readonly outdatedAccounts: readonly string[];
+  readonly replacesOlder: boolean;
+}
+
 export interface RestoreContext {
   readonly index: IndexCaller;
   readonly access: AccessFilter;
   readonly dryRun: boolean;
   readonly undelete: boolean;
+  readonly copies: CopyOptions | undefined;
   /** A dry run must not create the index, which any call would. */
   readonly hasIndex: boolean;
   readonly totals: {

@@ -4,6 +4,7 @@ import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { ACCESS_NOUNS, accessKindsIn, describeRevocation, missingAccess, withoutRevoked } from './access.ts';
 import type { NamedVersion, Placement } from './calls.ts';
+import { isOutdated, updateOlderHeaders } from './older-access.ts';
 import type { RestoreContext } from './restore-context.ts';
 import type { RestoreScope } from './restore-scope.ts';
 import type { RestoredBlocks } from './restored-blocks.ts';
@@ -116,6 +117,9 @@ export class RestorePlanner {
       totals.addedSettings += Object.keys(settings.headers).filter((name) => !present?.headers[name]).length;
     else report('conflicts', row, 'its metadata and groups do not fit beside the present ones');
     if (settings.quota && !present?.quota) totals.addedSettings++;
+    if (present === null || !isOutdated(this.context, account)) return;
+    const restored = { ...present, headers: { ...headers, ...present.headers } };
+    await updateOlderHeaders(this.context, row, restored, { backedUp: row.settings.headers, wanted });
   }
 
   private lastVersionOf({ account }: ObjectKey): number {

@@ -24,6 +24,13 @@ import type { SharedPath } from '../sharing/paths.ts';
 import { deletesByAge } from '../trash/retention.ts';
 import { ACCESS_NOUNS, accessKindsIn, describeRevocation, missingAccess, withoutRevoked } from './access.ts';
 import type { BucketIdentity, NamedVersion, Placement } from './calls.ts';
+import {
+  commonGrants,
+  isOutdated,
+  updateOlderConfigurations,
+  updateOlderHeaders,
+  updateOlderShare,
+} from './older-access.ts';
 import { adaptPolicy, escapesDenial, unprotectedResources } from './policies.ts';
 import type { RestoreContext } from './restore-context.ts';
 import { isRenamed, type RestoreScope, restoredName } from './restore-scope.ts';
@@ -61,6 +68,8 @@ export class RestoredBucket {
     original: null,
   };
   private readonly unconfirmed = new Set<AccessKind>();
+  /** An earlier restore has created the bucket, from an older backup. */
+  private isOutdated = false;
   private hasLifecycle = false;
   private isPaused = false;
   /** The resources that a Deny of the backup covered, and that the present policy leaves open. */
@@ -99,13 +108,18 @@ export class RestoredBucket {
       const configurations = { ...others, ...(policy !== undefined && { policy }) };
       await context.index('restoreBucket', { ...key, settings, configurations, lastVersion });
     }
+    this.isOutdated = before?.createdAtMs === settings.createdAtMs && isOutdated(context, key.account);
+    if (before !== null && this.isOutdated) {
+      await updateOlderHeaders(context, key, before, { backedUp: row.settings.headers, wanted });
+      await updateOlderConfigurations(context, row, before, policy);
+    }
     const after = context.dryRun ? before : await this.lookUp();
     if (after === null && !context.dryRun) return this.refuse('it was deleted during the restore');
     this.record = after ?? settings;
     this.isNew = before === null && this.isOriginal;
     this.hasLifecycle = deletesByAge((after ?? row).configurations);
     if (after?.deletionPauses || (this.isNew && this.hasLifecycle)) this.countPause();
-    if (after?.hasShares && row.shares > 0) await this.shares.readPresent(context.index, key);
+    if (after?.hasShares && (row.shares > 0 || this.isOutdated)) await this.shares.readPresent(context.index, key);
     if (!this.isNew) return this.openExisting(after!, settings.headers, policy, denials);
     context.totals.restored.buckets++;
     this.reportSettings(Object.entries(settings.headers), policy !== denials);
@@ -201,7 +215,20 @@ export class RestoredBucket {
       );
   }
 
-  async restoreShares(): Promise<void> {
+  /** The revocation of older shares comes last, because it would withhold the missing ones. */
+  async finish(): Promise<void> {
+    await this.restoreShares();
+    if (!this.isOutdated || this.isRefused || !this.shares.isComplete) return;
+    const { context, key } = this;
+    for (const [present, backedUp] of this.shares.findOlder()) {
+      const isRevoked = context.access.isRevoked('share', this.live.own);
+      const grants = context.access.grants(backedUp?.grants ?? []);
+      const wanted = { link: backedUp?.link ?? '', grants: isRevoked ? commonGrants(present.grants, grants) : grants };
+      await updateOlderShare(context, { ...key, name: present.name }, present, wanted);
+    }
+  }
+
+  private async restoreShares(): Promise<void> {
     const { access, index, dryRun, confirmTenant } = this.context;
     if (this.isRefused || this.row.shares === 0) return;
     // The restore of the objects may have taken hours.

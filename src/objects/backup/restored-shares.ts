@@ -1,6 +1,6 @@
 /** The shares and links that a backup has for one bucket, compared with those that the bucket has now. */
 import type { IndexCaller } from '../calls.ts';
-import { accessOf, admitsUsers, EVERY_USER, NO_GRANT } from '../sharing/grants.ts';
+import { accessOf, admitsUsers, EVERY_USER, formatGrants, NO_GRANT } from '../sharing/grants.ts';
 import { isFolderLink } from '../sharing/links.ts';
 import {
   folderPrefix,
@@ -66,6 +66,15 @@ export class RestoredShares {
       `the share of '${outer.name}' would open it to users whom that of '${inner.name}' excluded; ` +
       'give its path a share, or restore it elsewhere'
     );
+  }
+
+  /** Returns the present paths that differ from those of the backup, each with that one. */
+  findOlder(): [present: SharedPath, backedUp: SharedPath | undefined][] {
+    const textOf = (path: SharedPath | undefined) => path && `${path.link} ${formatGrants(path.grants)}`;
+    return [...this.present.values()].flatMap((present) => {
+      const backedUp = this.shares.get(present.name)?.path;
+      return textOf(present) === textOf(backedUp) ? [] : [[present, backedUp]];
+    });
   }
 
   lacksGrants({ name, grants }: SharedPath): boolean {

@@ -14,8 +14,8 @@ import { objectCalls, type PieceCalls } from '../calls.ts';
 import { type NewPiece, zeroPiece } from '../core/pieces.ts';
 import type { GenerationSource } from '../data/block-ids.ts';
 import { DraftRefused, PieceDraft } from '../data/piece-draft.ts';
-import { newUploadId } from '../data/upload-ids.ts';
 import type { RestoredVersion } from './calls.ts';
+import { restoredUploadId } from './copies.ts';
 import type { RestoreContext } from './restore-context.ts';
 import {
   inSteps,
@@ -90,7 +90,7 @@ export class ObjectRestorer {
         this.bucketsWithDisks.add(each.bucket);
       } else this.settle(each);
     }
-    for (const bucket of buckets) if (!this.bucketsWithDisks.has(bucket)) await bucket.restoreShares();
+    for (const bucket of buckets) if (!this.bucketsWithDisks.has(bucket)) await bucket.finish();
   }
 
   /** Must follow the last batch. */
@@ -111,7 +111,7 @@ export class ObjectRestorer {
     disk.placement = await this.context.index('restoreDisk', {
       ...disk.version,
       bucket,
-      upload: newUploadId(),
+      upload: this.newUploadId(disk),
       snapshotId,
     });
     this.disks[position] = null;
@@ -122,7 +122,7 @@ export class ObjectRestorer {
   async finish(problems: readonly string[]): Promise<void> {
     for (const [position, disk] of this.disks.entries())
       if (disk) this.settle({ ...disk, problem: problems[position]! });
-    for (const bucket of this.bucketsWithDisks) await bucket.restoreShares();
+    for (const bucket of this.bucketsWithDisks) await bucket.finish();
   }
 
   private async store(
@@ -168,11 +168,15 @@ export class ObjectRestorer {
   private draftOf(owner: PlannedVersion, generation: Generation) {
     if (!this.drafts.has(owner)) {
       const { account, tenancy } = owner.bucket.identity!;
-      const upload = newUploadId();
+      const upload = this.newUploadId(owner);
       const draft = new PieceDraft(this.pieceCalls, { account, tenancy, list: upload, generation });
       this.drafts.set(owner, { upload, draft });
     }
     return this.drafts.get(owner)!;
+  }
+
+  private newUploadId({ bucket, version: { name, settings } }: PlannedVersion): string {
+    return restoredUploadId(this.context.copies?.clusterId, { ...bucket.key, name }, settings);
   }
 
   private settle({ bucket, version, placement, problem }: PlannedVersion): void {

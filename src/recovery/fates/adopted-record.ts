@@ -43,6 +43,7 @@ const FIELD_FEATURES: Partial<Record<Field, Feature | null>> = {
   restoredFrom: 'siteBackups',
   replica: 'standby',
   replaced: 'replacedVolumes',
+  restoredState: 'restoredCopies',
 } satisfies Record<Exclude<OptionalField, IgnoredField>, Feature | null>;
 
 /** Returns the record for the `adopt` command of a registry at `level`. */

@@ -32,6 +32,7 @@ export const FATES = {
       ancestorIds: ['keep', 'copy', 'translate'],
       image: ['keep', 'copy', 'restore'],
       restoredFrom: ['keep', 'copy', 'translate', same('clusterId', 'id', 'backup')],
+      restoredState: ['keep', 'copy', 'omit', { ...same('snapshotAt', 'sizeBytes', 'isPromoted'), root: pageRef }],
       scheduled: ['keep', 'copy', 'omit', same('scheduleId', 'startedAt', 'name')],
 
       replica: ['keep', 'copy', 'omit', {
@@ -51,7 +52,7 @@ export const FATES = {
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
       // In a new cluster, no stored definition has the id of the restored volume.
-      replaced: ['keep', 'merge', 'omit', same('successor', 'replacedAt')],
+      replaced: ['keep', 'merge', 'omit', same('successor', 'replacedAt', 'backup')],
       // The grants of a volume that the registry lacked could not be revoked since the recovery.
       access: ['revoke', 'revoke', 'restore', same('client', 'readOnly', 'snapshots')],
       trashed: ['keep', 'update', 'omit', {
@@ -119,7 +120,11 @@ export const FATES = {
   tokenSecret: ['keep', 'merge', 'restore', same('secret')],
   s3Secret: ['keep', 'merge', 'omit', same('secret')],
   // The lost history may have passed the name to another tenant.
-  account: ['drop', 'ignore', 'restore', { ...same('name', 'accountId'), reserved: ['drop', 'ignore', 'omit'] }],
+  account: ['drop', 'ignore', 'restore', {
+    ...same('name', 'accountId'),
+    reserved: ['drop', 'ignore', 'omit'],
+    copy: ['drop', 'ignore', 'omit', same('clusterId', 'backupAt')],
+  }],
   // It may have used or revoked an invitation, and no registry backup records that.
   invitation: ['drop', 'ignore', 'omit', same('id', 'secretHash', 'expiresAtMs')],
   // It may have ended a mute.

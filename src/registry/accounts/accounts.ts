@@ -70,7 +70,8 @@ export const accountCommands = {
       for (const user of users) checkNewUser(user, tokenSecret);
       if (users.length === 0) return [];
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
-      if (isLast) state.putAccount({ name, accountId });
+      const { reserved: _, ...account } = state.accounts.get(name)!;
+      if (isLast) state.putAccount(account);
       return users.flatMap(({ sso, ...user }) => {
         if (state.user(user) !== undefined) return [];
         // A person who has got another user since the backup keeps that one.

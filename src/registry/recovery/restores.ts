@@ -19,6 +19,7 @@ import {
   livenessEpoch,
   node,
   pageRef,
+  restoredState,
   time,
   type VolumeRecord,
   volumeId,
@@ -52,6 +53,8 @@ export const publication = z.strictObject({
   restoredFrom: volumeRecord.shape.restoredFrom.unwrap().nullable(),
   /** Set if parts of the backup were lost. */
   lostAt: time.nullable(),
+  /** From level 7. */
+  restoredState: restoredState.optional(),
 });
 
 type Publication = Frozen<z.output<typeof publication>>;
@@ -168,6 +171,7 @@ export function applySettings(state: State, member: Publication): VolumeRecord {
     ...(access.length > 0 && { access }),
     ...(member.protected && { protected: true }),
     ...(restoredFrom !== null && { restoredFrom }),
+    ...(member.restoredState && { restoredState: member.restoredState }),
   };
   return state.putVolume({ ...volume, record });
 }

@@ -13,11 +13,16 @@ import { type Clock, forEachBounded, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import {
   AccessFilter,
+  bucketsOf,
+  type CopyOptions,
   type GenerationSource,
   type IndexCaller,
   ObjectBackupSource,
   ObjectRestorer,
+  type PresentName,
+  removeCopy,
   type ScannedRow,
+  scanNames,
 } from '../../objects/index.ts';
 import type { DamageEntry } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
@@ -80,9 +85,11 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
   };
   let access: AccessFilter;
   let restorer: ObjectRestorer;
+  let present: AsyncGenerator<PresentName>;
   return {
     beginRestore(options) {
-      const { dryRun, acceptLoss, undelete } = options;
+      const { dryRun, acceptLoss, undelete, copies } = options;
+      present = presentNames(host, copies);
       const tenants = new Map(options.accounts.map((account) => [account.name, account]));
       const confirmTenant = async (account: string) => {
         const accountId = tenants.get(account)?.accountId;
@@ -98,12 +105,19 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
           hasIndex,
           totals,
           undelete,
+          copies,
           confirmTenant,
           keepsRevocations: (account) => tenants.get(account)?.keepsRevocations === true,
           report: (list, ...problem) => lists[list].add(...problem),
         },
       );
-      return { restoresFolders: true };
+      return { restoresFolders: true, findsCopies: true };
+    },
+    scanPresent: () => takeNames(present),
+    async removeCopy({ present, removesBucket }) {
+      const isRemoved = await removeCopy(index, present);
+      if (removesBucket) await index('removeContainer', { account: present.account, container: present.container });
+      return isRemoved;
     },
     plan: ({ rows, scope }) => restorer.plan(rows, scope),
     write: (message) => restorer.write(decodePieces(message)).then(() => host.onData(message.byteLength)),
@@ -124,6 +138,22 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
       };
     },
   };
+}
+
+async function* presentNames({ index, hasIndex }: TransferHost, copies: CopyOptions | undefined) {
+  for (const account of hasIndex && copies ? copies.comparedAccounts.toSorted() : [])
+    for await (const bucket of bucketsOf(index, account)) yield* scanNames(index, bucket, copies!.clusterId);
+}
+
+/** Leaves the generator open. */
+async function takeNames(names: AsyncGenerator<PresentName>): Promise<PresentName[]> {
+  const taken: PresentName[] = [];
+  for (let versions = 0; versions < SCANNED_AT_ONCE.rows; versions += taken.at(-1)!.versions.length + 1) {
+    const { done, value } = await names.next();
+    if (done) break;
+    taken.push(value);
+  }
+  return taken;
 }
 
 /** Leaves the generator open. */

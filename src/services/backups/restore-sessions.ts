@@ -50,7 +50,13 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
       const page: VolumeRecord[] = [];
       for (const record of registry.sortedRecords(query.after))
         if (isListed(record) && page.push(record) === PAGE_RECORDS) break;
-      return page.map((record) => describeVolume(registry, record));
+      return page.map((record) => {
+        const { snapshotAt, isPromoted = false } = record.restoredState ?? {};
+        return {
+          ...describeVolume(registry, record),
+          ...(snapshotAt && { restoredState: { snapshotAt, isPromoted } }),
+        };
+      });
     },
     async beginRestore({ body }, { signal }) {
       const { value, job } = await begin(body, signal);
@@ -102,11 +108,13 @@ async function resolveSource(
 
 async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'publishRestore'>['body']) {
   await cluster.barrier();
-  const all = body.members.map(({ id, hasLoss, ...member }) => ({
-    ...member,
-    id: Number(id) as VolumeId,
-    lostAt: hasLoss ? cluster.now() : null,
-  }));
+  const all = await Promise.all(
+    body.members.map(async ({ id: text, hasLoss, snapshotAt, ...member }) => {
+      const id = Number(text) as VolumeId;
+      const restoredState = member.restoredFrom && snapshotAt && (await readRestoredState(cluster, id, snapshotAt));
+      return { ...member, id, lostAt: hasLoss ? cluster.now() : null, ...(restoredState && { restoredState }) };
+    }),
+  );
   const sessions = all.map(({ id }) => {
     const record = cluster.registry.byId(id);
     return (record?.kind === 'snapshot' && record.originId) || id;
@@ -117,4 +125,13 @@ async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'pu
       records.push(...(await cluster.propose({ type: 'publishVolumes', members })));
   });
   return Promise.all(records.map((record) => viewVolume(cluster, record)));
+}
+
+/** The client has disconnected, and no other one finds the hidden volume. Returns null for a snapshot. */
+async function readRestoredState(cluster: ClusterAccess, id: VolumeId, snapshotAt: string) {
+  const record = cluster.registry.byId(id);
+  if (record?.kind !== 'volume' || record.importer === null) return null;
+  if (!supports(cluster.registry.level, 'restoredCopies')) return null;
+  const root = await cluster.atNode(record.importer, 'root', { id });
+  return { snapshotAt, root, sizeBytes: record.sizeBytes, isPromoted: false };
 }

@@ -19,6 +19,20 @@ export const SITE_EVENTS = {
           message: `The restored account ${account} got ${plural(users.length, 'user')}`,
           details: { account, user: users[0]!.name },
         },
+  markAccountCopies: null,
+  replaceRestoredUser: ({ command: { user } }) => ({
+    type: 'key.reset',
+    message: `User ${user.account}:${user.name} got the keys of a newer backup`,
+    details: { account: user.account, user: user.name },
+  }),
+  removeRestoredUsers: ({ command: { name: account }, value: users }) =>
+    users.length === 0
+      ? null
+      : {
+          type: 'user.removed',
+          message: `A clean-up removed ${plural(users.length, 'user')} of the restored account ${account}`,
+          details: { account, user: users[0]! },
+        },
   restoreToken: ({ command: { token } }) => ({
     type: 'token.created',
     message: `Token ${token.name} with the role ${token.role} was restored`,

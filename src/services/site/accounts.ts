@@ -82,10 +82,7 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       });
       if (dryRun) return results;
       const s3Secret = await ensureS3Secret(cluster);
-      const users = secrets.users.map(({ sso, ...user }) => ({
-        ...(losesKeys(user) ? withoutKeys(user) : withS3Masks(user, s3Secret)),
-        ...(sso && { sso: { id: newLinkId(), ...sso } }),
-      }));
+      const users = secrets.users.map((user) => storedUserOf(user, s3Secret, losesKeys(user)));
       const tokenSecret = secrets.tokenSecret ?? newSecret();
       // Even without users, the command checks that the name has not passed to another tenant.
       const batches = users.length === 0 ? [[]] : commandBatches(users);
@@ -97,6 +94,13 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       return results;
     },
   } satisfies Partial<AdminHandlers>;
+}
+
+export function storedUserOf({ sso, ...user }: SiteUser, s3Secret: string, losesKeys = false): User {
+  return {
+    ...(losesKeys ? withoutKeys(user) : withS3Masks(user, s3Secret)),
+    ...(sso && { sso: { id: newLinkId(), ...sso } }),
+  };
 }
 
 function withoutKeys({ s3SecretKey: _secret, keys: _keys, ...user }: UserWithKeys): User {

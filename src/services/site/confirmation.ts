@@ -12,8 +12,11 @@ import { awaitsRestore, incompleteRestore } from '../schedules/incomplete-restor
 
 export function confirmationHandlers(cluster: ClusterAccess, options: AccountOptions) {
   return {
-    async completeSiteRestore({ body }) {
-      const { startedAt } = await cluster.propose({ type: 'completeSiteRestore', ...body });
+    async completeSiteRestore({ body: { isUnchanged, ...body } }) {
+      const { startedAt, scheduleIds } = await cluster.propose({ type: 'completeSiteRestore', ...body });
+      // A concurrent restore may have paused something.
+      if (isUnchanged && startedAt === body.startedAt && scheduleIds.length === 0)
+        await cluster.propose({ type: 'confirmSiteRestore', startedAt, adoptBackups: false });
       return { startedAt };
     },
     confirmSiteRestore: ({ body }) =>

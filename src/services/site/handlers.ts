@@ -8,6 +8,7 @@ import type { AccountOptions } from '../accounts/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { accountRestoreHandlers } from './accounts.ts';
 import { confirmationHandlers } from './confirmation.ts';
+import { copyHandlers } from './copies.ts';
 import { descriptionHandlers } from './description.ts';
 import { settingHandlers } from './settings.ts';
 
@@ -15,6 +16,7 @@ export function siteHandlers(cluster: ClusterAccess, options: AccountOptions, ba
   return {
     ...descriptionHandlers(cluster, options),
     ...accountRestoreHandlers(cluster, options),
+    ...copyHandlers(cluster, options),
     ...settingHandlers(cluster, backups),
     ...confirmationHandlers(cluster, options),
     ...sessionHandlers(),

@@ -9,6 +9,8 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import { prepareTarget, type ScheduleOptions } from '../schedules/targets.ts';
+import { cleanupHandlers } from './cleanup/handlers.ts';
+import { DRILL_LABEL } from './cleanup/leftovers.ts';
 import { noticeOtherTargets } from './failback.ts';
 import { type PromotionOptions, promote, requireStandby } from './promotion.ts';
 import { chooseCluster } from './source.ts';
@@ -17,13 +19,14 @@ import { standbyView } from './views.ts';
 const POLL_MS = 100;
 /** The target may have returned just now. */
 const MIN_SYNC_MS = 5000;
-const DRILL_LABELS = { 'standby-drill': 'true' };
+const DRILL_LABELS = { [DRILL_LABEL]: 'true' };
 
 type Options = ScheduleOptions & PromotionOptions;
 
 export function standbyHandlers(cluster: ClusterAccess, options: Options) {
   const view = () => standbyView(cluster.registry, cluster.clock.wallMs());
   return {
+    ...cleanupHandlers(cluster, options),
     standbyStatus: () => cluster.barrier().then(view),
     async followStandby({ body }, { signal }) {
       const warnings = await follow(cluster, options, body, signal);

@@ -4,7 +4,14 @@ import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import type { JobControl } from '../../api/jobs/job.ts';
 import type { Promotion } from '../../api/standby.ts';
 import { filterLabels, handleOf, isBinding, restorableLabels } from '../../backup/volumes/labels.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, CLAIM_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
+import {
+  ACCOUNT_LABEL,
+  ArchipelagoError,
+  CLAIM_LABEL,
+  forEachBounded,
+  GANETI_LABEL,
+  supports,
+} from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, type ReplicaRecord, refuseDoubtful, replicasOf, type Standby } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
@@ -156,13 +163,18 @@ class Promoter {
     if (!this.request.dryRun) await markTrashedPredecessor(cluster, record.replica, clusterId);
     for (const old of findReplaced(cluster.registry, record.replica, clusterId)) {
       const name = replacedName(old, standby.standbyId);
-      if (!this.request.dryRun) await setAside(cluster, old, name, { name: item.name, handle: item.oldHandle });
+      if (!this.request.dryRun)
+        await setAside(cluster, old, name, {
+          name: item.name,
+          handle: item.oldHandle,
+          backup: record.replica.settings.restoredFrom?.backup,
+        });
       this.replacedIds.add(old.id);
       item.warnings.push(`the volume that it replaces keeps its data as '${name}'`);
     }
   }
 
-  async create({ id, replica }: ReplicaRecord, item: Item): Promise<void> {
+  async create({ id, replica, root, sizeBytes }: ReplicaRecord, item: Item): Promise<void> {
     const { cluster, request } = this;
     const { clusterId, volumeId, backup, settings } = replica;
     const holder = cluster.registry.byName(settings.name);
@@ -183,6 +195,9 @@ class Promoter {
       accountId,
       restoredFrom: { clusterId, id: volumeId, backup },
       lostAt: null,
+      ...(supports(cluster.registry.level, 'restoredCopies') && {
+        restoredState: { snapshotAt: replica.snapshotAt, root, sizeBytes, isPromoted: true },
+      }),
     };
     const created = await giveName(cluster, { name: settings.name, force: request.force }, () =>
       cluster.propose({ type: 'promoteReplica', standbyId: this.standby.standbyId, volume }),

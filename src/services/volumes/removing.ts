@@ -1,8 +1,9 @@
 /** Removes a volume or snapshot that has no clients, to the trash or permanently. */
 
+import { isDeepStrictEqual } from 'node:util';
 import type { Output, VolumeView } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, type PageRef } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { sealToDiscard } from '../../cluster/sealing.ts';
 import { refuseProtected, type VolumeRecord } from '../../registry/index.ts';
@@ -47,6 +48,25 @@ export async function removeRecord(cluster: ClusterAccess, record: VolumeRecord)
   await attempt(cluster, new VolumeChange(cluster, record), {});
 }
 
+/**
+ * Moves a record to the trash, unless its name, labels or size differ from those of `seen`, or its map from `root`. It
+ * needs feature level 7.
+ */
+export async function trashUnchanged(
+  cluster: ClusterAccess,
+  seen: VolumeRecord,
+  root: PageRef | null,
+  retentionMs: number,
+) {
+  const settingsOf = ({ name, labels, sizeBytes }: VolumeRecord) => ({ name, labels, sizeBytes });
+  await changeVolume(cluster, { volume: `id:${seen.id}`, discardsData: true }, (change) => {
+    if (!isDeepStrictEqual(settingsOf(change.record), settingsOf(seen)))
+      throw new ArchipelagoError('conflict', `${seen.kind} '${seen.name}' has been changed since its check`);
+    const trash = { removedAt: cluster.now(), retentionMs };
+    return attempt(cluster, change, { trash, ...(seen.kind === 'volume' && { unchanged: { root } }) });
+  });
+}
+
 async function attempt(cluster: ClusterAccess, change: VolumeChange, options: RemovalOptions): Promise<VolumeView> {
   const { record } = change;
   const { id, epoch, clean, blockSizeBytes } = record;
@@ -55,7 +75,7 @@ async function attempt(cluster: ClusterAccess, change: VolumeChange, options: Re
   // An owner counts only the clients that have reached it since it became the owner.
   const stats = await refuseInUse(cluster, record, 'remove');
   if (record.writers !== undefined) await refuseReservedNames(cluster, record);
-  if (record.owner !== null || (record.importer !== null && record.kind === 'volume')) {
+  if (record.owner !== null || options.unchanged || (record.importer !== null && record.kind === 'volume')) {
     const { blocks } = await change.send('remove', options);
     return volumeView(cluster.registry, record, new Map([[id, { clients: 0, blocks }]]));
   }

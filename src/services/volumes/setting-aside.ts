@@ -15,6 +15,8 @@ export interface Successor {
   readonly name: string;
   /** The handle of the volume from which the successor is promoted or restored. */
   readonly handle: string;
+  /** For a promoted one: the backup of this volume from which the other site has continued. */
+  readonly backup?: string | undefined;
 }
 
 /**
@@ -41,7 +43,8 @@ export async function setAside(
     }
     // An isolated owner would go on accepting clients.
     await seal(cluster, sealOfAllOwners(record));
-    const replacement = { successor: successor.name, replacedAt: cluster.now() };
+    const { backup } = successor;
+    const replacement = { successor: successor.name, replacedAt: cluster.now(), ...(backup && { backup }) };
     const labels = labelChanges(record, successor);
     return change.propose({ type: 'setAside', id, epoch: record.epoch, name, labels, replacement });
   });

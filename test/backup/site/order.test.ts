@@ -144,6 +144,10 @@ it('restores the accounts before their data, and the keys after it', async () =>
     listUsers: [],
     restoreUsers: [],
     restoreTokens: [],
+    describeCopies: { accounts: [] },
+    describeVolumes: [],
+    updateOlderUsers: [],
+    updateOlderTokens: [],
   };
   const request = async (name: string) => {
     if (/restore/i.test(name)) steps.push(name);

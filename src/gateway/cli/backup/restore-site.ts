@@ -25,6 +25,7 @@ export interface SiteRestoreOptions extends FromOptions {
   dryRun?: true;
   withAccess?: true;
   withRevokedAccess?: true;
+  replaceOlder?: true;
   iAcceptLoss?: true;
 }
 
@@ -39,6 +40,7 @@ export const siteRestoreOptions = () =>
     new Option('--version-id <id>', 'only this version of an object'),
     repeatable('--reuse <account>', "give the account's data to the present tenant of its name"),
     new Option('--with-revoked-access', 'like --with-access, but also restore grants that may have been revoked'),
+    new Option('--replace-older', 'like --with-access, but also replace the older copies of an earlier restore'),
     new Option('--dry-run', 'print the plan, and change nothing'),
   ].map((option) => option.helpGroup('Sites, accounts and objects:'));
 
@@ -56,11 +58,12 @@ export function isSiteRestore(
 
 export async function runSiteRestore(call: CommandContext<SiteRestoreOptions>): Promise<Result> {
   const { all, account, label, at, run, cluster, versionId, reuse, dryRun, iAcceptLoss } = call.options;
-  const { recursive, withRevokedAccess, withAccess = withRevokedAccess } = call.options;
+  const { recursive, withRevokedAccess, replaceOlder, withAccess = withRevokedAccess ?? replaceOlder } = call.options;
   const [path, newPath] = call.args.map(pathOf);
   const selection = { all, account, path, newPath, recursive, versionId, labels: label && parseLabels({ label }) };
   const source = { at: at === undefined ? undefined : parseTime(at, '--at'), run, cluster };
-  const request = { ...selection, ...source, reuse, dryRun, withAccess, withRevokedAccess, acceptLoss: iAcceptLoss };
+  const access = { reuse, withAccess, withRevokedAccess };
+  const request = { ...selection, ...source, ...access, replaceOlder, dryRun, acceptLoss: iAcceptLoss };
   parseScope(request);
   const result = await runOnTarget(call, call.options.from, 'restoreSite', request, dryRun ? 'Planning' : 'Restoring');
   warn(result.warnings);

@@ -130,11 +130,15 @@ function conclusion(restore: SiteRestore, account: string | undefined): string[]
   const present = amount('present', objects?.present);
   const paused = account === undefined ? 'Restored schedules, lifecycle rules' : 'Lifecycle rules';
   const confirm = `archipelago backup confirm${account === undefined ? '' : ` --account ${account}`}`;
+  const reminder =
+    done === 'nothing'
+      ? restore.ok && `An earlier restore awaits its confirmation. Check the result, then run: ${confirm}`
+      : `${paused} and expiry are paused. Check the result, then run: ${confirm}`;
   return [
     dryRun ? `Would restore ${done}. Nothing was changed.` : `Restored ${done}.`,
     present && `Already present: ${present}.`,
     !restore.ok &&
       `${plural(conflicts, 'conflict')} and ${plural(failed, 'failure')}: resolve them, and repeat the command.`,
-    restore.needsConfirmation && !dryRun && `${paused} and expiry are paused. Check the result, then run: ${confirm}`,
+    restore.needsConfirmation && !dryRun && reminder,
   ].flatMap((line) => line || []);
 }

@@ -6,6 +6,7 @@ import { formatTime } from '../../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
 import { parseLabels } from '../options/labels.ts';
 import { repeatable } from '../options/repeated-options.ts';
+import { cleanupCommand } from './cleanup.ts';
 import { followCommand } from './follow.ts';
 import { promoteCommand } from './promote.ts';
 import { statusCommand } from './status.ts';
@@ -35,6 +36,7 @@ export function addStandbyCommands(program: Command, session: CliSession): void 
     },
   });
   addLeaf(standby, session, promoteCommand());
+  addLeaf(standby, session, cleanupCommand());
   addLeaf<{ removeReplicas?: true }>(standby, session, {
     usage: 'stop',
     summary: 'Stop following',

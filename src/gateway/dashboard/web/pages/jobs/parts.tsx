@@ -33,6 +33,7 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['backup-remove', ['Backup removal', 'The backups may be gone already. The next removal frees their space.']],
   ['standby-sync', ['Standby sync', 'Only the waiting ends. The standby keeps following.']],
   ['standby-promote', ['Standby promotion', 'The standby keeps following.']],
+  ['standby-cleanup', ['Standby clean-up', 'What is removed stays so. Repeat the clean-up to resume it.']],
   ['usage', ['Space measurement', 'A measurement changes nothing.']],
 ]);
 

@@ -1,0 +1,98 @@
+/**
+ * The accounts that an earlier restore from the same cluster has filled. Each has the time of that backup in the
+ * registry. It advances only once the account has been compared with a newer one, and nothing older remains.
+ */
+import type { Output } from '../../api/admin.ts';
+import type { SiteCopies } from '../../api/backups/copies.ts';
+import { MAX_SITE_BATCH, type RestoredSetting } from '../../api/backups/site-state.ts';
+import { batchesOf, supports } from '../../base/index.ts';
+import type { CopyOptions } from '../../objects/index.ts';
+import type { ClusterContext } from '../context.ts';
+import { hasCode } from '../target/errors.ts';
+import { BATCH_WITH_KEYS, type SiteUser } from './keys.ts';
+
+export type Tenant = Output<'restoreAccounts'>[number];
+
+export interface OlderAccountOptions {
+  /** The backed-up cluster, and the time of its catalog. */
+  readonly clusterId: string;
+  readonly backupAt: string;
+  readonly level: number;
+  readonly replaces: boolean;
+  readonly dryRun: boolean;
+}
+
+/** Returns null for a node of version 0.6.0. It must precede the restore, which overwrites the record of the last one. */
+export function readCopies({ client, signal }: ClusterContext): Promise<SiteCopies | null> {
+  return client.request('describeCopies', {}, { signal }).catch((error: unknown) => {
+    if (hasCode(error, 'not-found', 'unsupported-version')) return null;
+    throw error;
+  });
+}
+
+export class OlderAccounts {
+  private readonly options: OlderAccountOptions;
+  private readonly context: ClusterContext;
+  private readonly copyTimes: ReadonlyMap<string, string>;
+
+  constructor({ accounts }: SiteCopies, options: OlderAccountOptions, context: ClusterContext) {
+    this.options = options;
+    this.context = context;
+    const own = accounts.filter(({ clusterId }) => clusterId === options.clusterId);
+    this.copyTimes = new Map(own.map(({ name, backupAt }) => [name, backupAt]));
+  }
+
+  /** Returns the time of the earlier backup, if the account was restored from one. */
+  outdatedSince(name: string): string | null {
+    const copyAt = this.copyTimes.get(name);
+    return copyAt !== undefined && copyAt < this.options.backupAt ? copyAt : null;
+  }
+
+  /** Returns the outdated accounts that the source has removed. */
+  findRemoved(backedUp: ReadonlyMap<string, string>): string[] {
+    return [...this.copyTimes.keys()].filter((name) => !backedUp.has(name) && this.outdatedSince(name) !== null);
+  }
+
+  /** Records the accounts that the restore fills. With `isSettled`, none of them is outdated any more. */
+  async mark(tenants: Iterable<Tenant>, isSettled: boolean): Promise<void> {
+    const { clusterId, level, dryRun } = this.options;
+    if (dryRun || !supports(level, 'restoredCopies')) return;
+    const marks = [...tenants].flatMap(({ name, accountId, isReserved }) => {
+      const copyAt = this.copyTimes.get(name);
+      const isWanted = isSettled ? this.outdatedSince(name) !== null : isReserved || copyAt !== undefined;
+      const backupAt = (!isSettled && copyAt) || this.options.backupAt;
+      return isWanted && accountId !== null ? { name, accountId, clusterId, backupAt } : [];
+    });
+    for (const accounts of batchesOf(marks, MAX_SITE_BATCH))
+      await this.context.client.request('markAccountCopies', { body: { accounts } });
+  }
+
+  /** The objects of an account that has a later backup are not older. Below level 7, its time is only a bound. */
+  objectOptions(accounts: readonly string[]): CopyOptions {
+    const { clusterId, backupAt, level, replaces } = this.options;
+    const outdatedAccounts = accounts.filter((name) => this.outdatedSince(name) !== null);
+    const isLater = (name: string) => supports(level, 'restoredCopies') && (this.copyTimes.get(name) ?? '') > backupAt;
+    const comparedAccounts = accounts.filter((name) => !isLater(name));
+    return { clusterId, comparedAccounts, outdatedAccounts, replacesOlder: replaces };
+  }
+
+  /** Returns the present users that are older than `users`, which are all that the backup has of the account. */
+  async updateUsers(account: string, users: readonly SiteUser[]): Promise<RestoredSetting[]> {
+    const { client, signal } = this.context;
+    const { replaces, dryRun } = this.options;
+    const common = { account, copyAt: this.outdatedSince(account), replaces, dryRun };
+    const bodies = [
+      ...Array.from(batchesOf(users, BATCH_WITH_KEYS), (batch) => ({ ...common, users: batch })),
+      ...(common.copyAt === null ? [] : [{ ...common, users: [], allNames: users.map(({ name }) => name) }]),
+    ];
+    const results: RestoredSetting[] = [];
+    for (const body of bodies) results.push(...(await client.request('updateOlderUsers', { body }, { signal })));
+    return results;
+  }
+
+  updateTokens(tokenIds: string[]): Promise<RestoredSetting[]> {
+    const { client, signal } = this.context;
+    const { backupAt, replaces, dryRun } = this.options;
+    return client.request('updateOlderTokens', { body: { backupAt, tokenIds, replaces, dryRun } }, { signal });
+  }
+}

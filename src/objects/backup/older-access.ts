@@ -1,0 +1,102 @@
+/**
+ * An account that was restored from an earlier backup may have grants that the source has revoked since. They cannot be
+ * distinguished from those that were given here, so all that the newer backup lacks are conflicts, or are revoked.
+ */
+import { accessKindOf } from '../auth/acl.ts';
+import { revisionOf } from '../buckets/records.ts';
+import type { ObjectKey } from '../core/keys.ts';
+import type { AccessKind, ContainerRecord, Headers } from '../core/records.ts';
+import { revokedByHeaders } from '../index/revocations.ts';
+import { formatGrants, type Grant, NO_GRANT } from '../sharing/grants.ts';
+import type { SharedPath } from '../sharing/paths.ts';
+import { ACCESS_NOUNS } from './access.ts';
+import type { RestoreContext } from './restore-context.ts';
+import type { BucketRow } from './rows.ts';
+
+/** The configurations that give access or delete data. */
+const VITAL_KINDS = ['policy', 'lifecycle', 'lifecycleTrash'] as const;
+
+export const isOutdated = ({ copies }: RestoreContext, account: string): boolean =>
+  copies?.outdatedAccounts.includes(account) === true;
+
+/** An empty share would open its path to the share above it. */
+export function commonGrants(present: readonly Grant[], wanted: readonly Grant[]): Grant[] {
+  const common = wanted.filter(({ access, text }) =>
+    present.some((each) => each.access === access && each.text === text),
+  );
+  return common.length === 0 && wanted.length > 0 ? [NO_GRANT] : common;
+}
+
+/** `wanted` has the headers of the backup that may return. The key of an account has no container. */
+export async function updateOlderHeaders(
+  context: RestoreContext,
+  key: ObjectKey,
+  present: Pick<ContainerRecord, 'headers' | 'revokedAtMs'>,
+  { backedUp, wanted }: { readonly backedUp: Headers; readonly wanted: Headers },
+): Promise<void> {
+  const { index, access, report } = context;
+  const exceeding = Object.entries(present.headers).filter(
+    ([name, value]) => revokedByHeaders({ [name]: value }, backedUp).length > 0,
+  );
+  const isOther = (name: string) => accessKindOf(name) === null && present.headers[name] !== backedUp[name];
+  if (Object.keys({ ...present.headers, ...backedUp }).some(isOther))
+    report('changed', key, 'its metadata differs from that of the backup, and stays');
+  if (exceeding.length === 0) return;
+  const kindOf = (name: string): AccessKind => accessKindOf(name)!;
+  const headers = Object.fromEntries(
+    exceeding.map(([name]) => [name, (!access.isRevoked(kindOf(name), present) && wanted[name]) || '']),
+  );
+  const nouns = [...new Set(exceeding.map(([name]) => ACCESS_NOUNS[kindOf(name)]))].join(' and ');
+  const { account, container } = key;
+  await update(context, key, nouns, () =>
+    container === ''
+      ? index('changeAccount', { account, headers })
+      : index('changeContainer', { account, container, headers, mayCreate: false }),
+  );
+}
+
+/** `policy` is what may return of that of the backup. Other rules are only removed, because they would not be paused. */
+export async function updateOlderConfigurations(
+  context: RestoreContext,
+  row: BucketRow,
+  { configurations = {} }: ContainerRecord,
+  policy: string | null | undefined,
+): Promise<void> {
+  const { account, container } = row;
+  for (const kind of VITAL_KINDS) {
+    const backedUp = row.configurations[kind];
+    const text = kind === 'policy' ? (policy ?? null) : null;
+    const isCurrent = [backedUp, text].some((each) => each && revisionOf(each) === configurations[kind]);
+    if (configurations[kind] === undefined || backedUp === null || isCurrent) continue;
+    await update(context, row, kind === 'policy' ? 'policy statements' : 'lifecycle rules', () =>
+      context.index('changeConfiguration', { account, container, kind, text }),
+    );
+  }
+}
+
+/** `wanted` is what may return of the path in the backup. */
+export async function updateOlderShare(
+  context: RestoreContext,
+  key: ObjectKey,
+  present: SharedPath,
+  wanted: Pick<SharedPath, 'grants' | 'link'>,
+): Promise<void> {
+  const hasLink = present.link !== '' && present.link !== wanted.link;
+  const hasGrants = present.grants.length > 0 && formatGrants(present.grants) !== formatGrants(wanted.grants);
+  if (!hasLink && !hasGrants) return;
+  const change = { ...(hasLink && { link: '' }), ...(hasGrants && { grants: wanted.grants }) };
+  const nouns = [hasGrants && ACCESS_NOUNS.share, hasLink && ACCESS_NOUNS.link].filter(Boolean).join(' and ');
+  await update(context, key, nouns, () => context.index('changeSharing', { ...key, ...change, conditions: {} }));
+}
+
+async function update(context: RestoreContext, key: ObjectKey, nouns: string, change: () => Promise<object | null>) {
+  const { copies, dryRun, report, confirmTenant } = context;
+  const lack = `it has ${nouns} that the backup lacks`;
+  if (!copies?.replacesOlder)
+    return report('conflicts', key, `${lack}, which may be from an earlier restore; --replace-older removes them`);
+  if (dryRun) return report('changed', key, `${lack}, which would be removed`);
+  await confirmTenant(key.account);
+  const result = await change();
+  if (result !== null && 'refused' in result) report('conflicts', key, `${lack}, and their removal was refused`);
+  else report('changed', key, `it had ${nouns} that the backup lacks, which were removed`);
+}

@@ -1,0 +1,91 @@
+/** `standby cleanup`. Each request assesses everything again, so a confirmed list can only narrow what is removed. */
+import type { AdminHandlers, Input } from '../../../api/handlers.ts';
+import { type JobControl, startJob } from '../../../api/jobs/job.ts';
+import type { Cleanup } from '../../../api/standby-cleanup.ts';
+import { ArchipelagoError, requireFeature } from '../../../base/index.ts';
+import type { ClusterAccess } from '../../../cluster/cluster-access.ts';
+import type { AccountOptions } from '../../accounts/handlers.ts';
+import type { BackupProcesses } from '../../backups/processes.ts';
+import { AccountCleanup } from './accounts.ts';
+import { findCandidates, followedClusterOf } from './leftovers.ts';
+import { carryOut } from './removals.ts';
+import { VolumeCleanup } from './volumes.ts';
+
+/** Applies while the trash is off. */
+const DEFAULT_RETENTION_MS = 7 * 24 * 3_600_000;
+
+type Options = AccountOptions & { readonly backupProcesses: BackupProcesses };
+
+export function cleanupHandlers(cluster: ClusterAccess, options: Options) {
+  return {
+    cleanUpStandby: ({ body }) => startJob('standby-cleanup', null, (job) => cleanUp(cluster, options, body, job)),
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function cleanUp(
+  cluster: ClusterAccess,
+  options: Options,
+  { dryRun, only, discard }: Input<'cleanUpStandby'>['body'],
+  job: JobControl,
+): Promise<Cleanup> {
+  const { registry } = cluster;
+  await cluster.barrier();
+  requireFeature(registry.level, 'restoredCopies', 'the clean-up of a takeover');
+  if (registry.awaitsAdoption)
+    throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
+      hint: 'run `archipelago gc adopt`',
+    });
+  const sourceId = followedClusterOf(registry);
+  const progress = { done: 0, total: null, unit: 'items' };
+  job.progress = progress;
+  const onChecked = () => {
+    job.signal.throwIfAborted();
+    // What a standby has restored goes into service with its promotion.
+    if (followedClusterOf(registry) !== sourceId)
+      throw new ArchipelagoError('conflict', 'the standby was promoted or stopped during the clean-up');
+    progress.done++;
+  };
+  const retentionMs = registry.trash().retentionMs || DEFAULT_RETENTION_MS;
+  const target = targetChecks(cluster, options, sourceId, job.signal);
+  const volumes = new VolumeCleanup(cluster, { ...target, discard: new Set(discard), retentionMs, onChecked });
+  const accounts =
+    sourceId === null ? null : new AccountCleanup(cluster, { ...options, ...target, sourceId, onChecked });
+  const removals = await volumes.assess(await findCandidates(registry, options.config.clusterId));
+  const names = new Set(removals.map(({ item }) => item.name));
+  const unknown = discard.find((name) => !names.has(name));
+  if (unknown !== undefined)
+    throw new ArchipelagoError('not-found', `no takeover has left a volume '${unknown}'`, {
+      hint: 'list them with `archipelago standby cleanup --dry-run`',
+    });
+  removals.push(...((await accounts?.assess()) ?? []));
+  if (!dryRun) await carryOut(removals, only ? new Set(only) : null, onChecked).finally(() => accounts?.finish());
+  const items = removals.map(({ item }) => item);
+  return { ok: items.every(({ state }) => state !== 'failed'), dryRun, retentionMs, items };
+}
+
+/** Reads the target only if an answer is needed, and only once. An unreadable target has nothing. */
+function targetChecks({ registry }: ClusterAccess, options: Options, sourceId: string | null, signal: AbortSignal) {
+  const target = registry.standby?.target ?? [...registry.schedules.values()].find((each) => each.target)?.target;
+  const list = <Name extends 'list' | 'listRuns'>(name: Name) =>
+    target
+      ? options.backupProcesses.run(name, { target } as never, { signal }).catch(() => null)
+      : Promise.resolve(null);
+  let backups: Promise<Set<string> | null> | undefined;
+  let runs: ReturnType<typeof list<'listRuns'>> | undefined;
+  return {
+    async hasBackup(id: string) {
+      backups ??= list('list').then((listing) => listing && new Set(listing.backups.map((backup) => backup.id)));
+      return (await backups)?.has(id) ?? null;
+    },
+    async findMissingBackup(withSecrets: boolean) {
+      runs ??= list('listRuns');
+      const listing = await runs;
+      if (listing === null) return 'the target cannot be read, so it may be the last copy';
+      const isFound = listing.runs.some(
+        ({ clusterId, isWholeSite, isComplete, hasSecrets }) =>
+          clusterId === sourceId && isWholeSite && isComplete && (hasSecrets || !withSecrets),
+      );
+      return isFound ? null : 'the target has no complete site backup of its source, so it may be the last copy';
+    },
+  };
+}
