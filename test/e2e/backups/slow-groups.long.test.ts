@@ -80,7 +80,7 @@ it.for(['this', 'the previous'])('omits a slow group, with a standby of %s versi
   const run = (await listRuns(context)).runs.findLast(({ finishedAt }) => finishedAt !== null)!;
   expect(run).toMatchObject({ isComplete: false, volumes: 3, backups: 1, busyVolumes: 2 });
   const restore = await restoreSite({ all: true, run: run.id, dryRun: true }, { ...context, ...clientOf(standby) });
-  expect(restore.volumes.find(({ name }) => name === 'db-log')).toMatchObject({ backup: null });
+  expect(restore).toMatchObject({ ok: false, failures: ["volume 'db-log' has no finished backup"] });
   const status = await standby.api('syncStandby').then(() => standby.api('standbyStatus'));
   expect(status.volumes.map(({ name }) => name).sort()).toEqual(['db-data', 'web']);
   expect(omitting).not.toContain(status.appliedRunAt);
