@@ -20,6 +20,7 @@ const RUNS = [
   'backup-increments --runs 4 --data 16',
   'backup-night --volumes 6 --data 8',
   'backup-serve --data 16',
+  'bucket-requests --volumes 1 --keep 1 --runs 1 --seconds 10 --idle 1',
   'cloud 12 12 1',
   'copy-on-write',
   'dashboard --only rows --volumes 100 --runs 1',
