@@ -4,7 +4,7 @@
  * Both sites have one node and a directory store. The space is measured after each run, once GC has freed the previous
  * replica, and also while the standby applies a run.
  *
- * Arguments: `--data MIB` (default 64), `--runs N` (default 12) and `--changed PERCENT` (default 40).
+ * Arguments: `--data MIB` (default 32), `--runs N` (default 12) and `--changed PERCENT` (default 40).
  */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -28,7 +28,7 @@ const apiOf = (cluster: Cluster) => new AdminClient(cluster.node('n1').adminSock
 
 export function run(args: readonly string[]): Promise<BenchResult[]> {
   const options = {
-    data: { type: 'string', default: '64' },
+    data: { type: 'string', default: '32' },
     runs: { type: 'string', default: '12' },
     changed: { type: 'string', default: '40' },
   } as const;
@@ -83,7 +83,8 @@ async function applyRun(standby: Cluster): Promise<void> {
   await standby.json('gc', 'run', '--now');
 }
 
+/** Leaves out the store's reserve, whose size does not depend on the data. */
 function storedBytes({ directory }: Cluster): number {
-  const paths = globSync(join(directory, 'store/**'));
+  const paths = globSync(join(directory, 'store/**')).filter((path) => !path.includes('/store/reserve/'));
   return paths.reduce((sum, path) => sum + 512 * (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0), 0);
 }

@@ -195,6 +195,8 @@ export const FEATURES = {
   standbyProgress: 7,
   /** A run records that its versioned bucket may keep pruned files for ever. */
   noncurrentVersions: 7,
+  /** A promoted volume keeps its ancestors and predecessors, for the sharing of clones and the backup history. */
+  volumeSuccession: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

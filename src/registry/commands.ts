@@ -40,6 +40,7 @@ import { standbyCommands } from './standby/commands.ts';
 import { exportSnapshotCommands } from './volumes/export-snapshots.ts';
 import { groupSnapshotCommands } from './volumes/group-snapshots.ts';
 import { ioLimitCommands } from './volumes/io-limits.ts';
+import { lineageCommands } from './volumes/lineage.ts';
 import { replacedCommands } from './volumes/replaced.ts';
 import { trashCommands } from './volumes/trash.ts';
 import { volumeCommands } from './volumes/volumes.ts';
@@ -52,6 +53,7 @@ export const COMMANDS = {
   ...removalCommands,
   ...trashCommands,
   ...replacedCommands,
+  ...lineageCommands,
   ...ownershipCommands,
   ...holdCommands,
   ...clientNodeCommands,

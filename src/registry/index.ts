@@ -43,6 +43,7 @@ export type {
   FreedSpace,
   GcCycleStart,
   GcRecord,
+  Lineage,
   LogEnd,
   NamedKey,
   NodeRecord,
@@ -95,5 +96,6 @@ export type { GroupPoint } from './volumes/group-snapshots.ts';
 export type { IdLookup } from './volumes/indexes.ts';
 export type { IoLimits } from './volumes/io-limits.ts';
 export { labelsFit } from './volumes/labels.ts';
+export { MAX_LINEAGE, MAX_PREDECESSORS } from './volumes/lineage.ts';
 export { isReplaced } from './volumes/replaced.ts';
 export { isTrashed, type TrashedRecord } from './volumes/trash-records.ts';

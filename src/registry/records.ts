@@ -107,6 +107,16 @@ export type NamedWriter = Frozen<z.output<typeof namedWriter>>;
 
 const restoredFrom = z.strictObject({ clusterId: z.string(), id: z.string(), backup: z.string() });
 
+/** See `volumes/lineage.ts`. */
+export const lineage = z.strictObject({
+  /** The volume and its ancestors, nearest first, each as the cluster and id that it had first. May be empty. */
+  handles: z.array(z.string()),
+  /** The volumes that it continues, nearest first. `snapshotId` is that of the backup, if a promotion has recorded it. */
+  predecessors: z.array(restoredFrom.extend({ snapshotId: z.string().nullable() })),
+});
+
+export type Lineage = Frozen<z.output<typeof lineage>>;
+
 /** Marks a snapshot that has the data of another cluster's backup; see `standby/commands.ts`. */
 export const replica = z.strictObject({
   /** A `promoted` one is the base of its volume's first backup. The leader removes a `retired` one. */
@@ -251,6 +261,7 @@ export const volumeRecord = z.strictObject({
   /** Set while the volume refuses writers, because another one has taken its place; see `replaced.ts`. */
   replaced: replacement.optional(),
   restoredState: restoredState.optional(),
+  lineage: lineage.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -48,7 +48,13 @@ export const createdBackup = (z: Zod) =>
 export type BackupList = Infer<typeof backupList>;
 export const backupList = (z: Zod) =>
   z.object({
-    backups: z.array(backupView(z)).describe('oldest first'),
+    backups: z
+      .array(
+        backupView(z).extend({
+          diverged: z.literal(true).exactOptional().describe('a standby was promoted with earlier data; since 0.7.0'),
+        }),
+      )
+      .describe('oldest first'),
     unreadable: z
       .array(z.object({ id: z.string(), problem: z.string() }))
       .describe('damaged or newer manifests, and unfinished backups that lack chunks'),

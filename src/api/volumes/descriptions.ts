@@ -4,6 +4,15 @@ import type { Infer, Zod } from '../operation.ts';
 
 export const recordId = (z: Zod) => z.string().regex(/^\d{1,16}$/);
 
+export type Predecessor = Infer<typeof predecessor>;
+const predecessor = (z: Zod) =>
+  z.object({
+    clusterId: z.string(),
+    id: z.string(),
+    backup: z.string().describe('the backup that its successor continues'),
+    snapshotId: z.string().nullable().describe('that of the backup; null after a restore, or a promotion by 0.6.0'),
+  });
+
 /** The part of a description that the manifests of version 0.4.0 lack. */
 export type VolumeSettings = Infer<typeof volumeSettings>;
 export const volumeSettings = (z: Zod) =>
@@ -19,6 +28,14 @@ export const volumeSettings = (z: Zod) =>
       .object({ clusterId: z.string(), id: z.string(), backup: z.string() })
       .nullable()
       .describe('the identity before a restore under the same name'),
+    lineage: z
+      .array(z.string())
+      .optional()
+      .describe('itself and its ancestors: CLUSTER-ID for those from before a promotion or a restore; since 0.7.0'),
+    predecessors: z
+      .array(predecessor(z))
+      .optional()
+      .describe('the earlier identities of a promoted volume, the nearest first; since 0.7.0'),
   });
 
 export type VolumeDescription = Infer<typeof volumeDescription>;

@@ -10,6 +10,7 @@ import { listManifestFiles, type ManifestFile } from '../manifest-files.ts';
 import { ArchivedError, hasCode, isUnreadable } from '../target/errors.ts';
 import { listNames, UNCONFIRMED } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
+import { divergedBackups } from './succession.ts';
 import { Timeline } from './timeline.ts';
 
 const MAX_CACHED_HEADERS = 100_000;
@@ -25,7 +26,12 @@ export interface HeaderList extends Pick<BackupList, 'unreadable'> {
 
 export async function listBackups(context: TargetContext): Promise<BackupList> {
   const { headers, unreadable } = await listHeaders(context);
-  const backups = headers.filter(({ part }) => part === undefined).map(viewOf);
+  const ofVolumes = headers.filter(({ part }) => part === undefined);
+  const diverged = divergedBackups(ofVolumes);
+  const backups = ofVolumes.map((each) => ({
+    ...viewOf(each),
+    ...(diverged.has(each) && { diverged: true as const }),
+  }));
   return { backups, unreadable, ...(context.target.identity.isEmpty && { noTarget: true }) };
 }
 

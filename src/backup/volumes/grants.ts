@@ -46,7 +46,7 @@ export async function readCounterparts(
   ]);
 }
 
-async function describeTrash({ client, signal }: ClusterContext): Promise<VolumeDescription[]> {
+export async function describeTrash({ client, signal }: ClusterContext): Promise<VolumeDescription[]> {
   const all: VolumeDescription[] = [];
   for (;;) {
     const query = { trashedAfter: all.at(-1)?.id ?? '0' };

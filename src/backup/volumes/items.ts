@@ -19,7 +19,8 @@ export function describeBackup(header: Header): VolumeDescription {
     return { ...settings, labels, kind: 'snapshot', id: header.snapshotId, name: header.snapshotName ?? volume };
   // If the volume was removed before the backup, the settings are those of its snapshot.
   const ancestorIds = settings.ancestorIds.filter((id) => id !== volumeId);
-  return { ...settings, labels, kind: 'volume', id: volumeId, name: volume, ancestorIds };
+  const lineage = header.settings?.lineage?.slice(settings.ancestorIds.length - ancestorIds.length);
+  return { ...settings, labels, kind: 'volume', id: volumeId, name: volume, ancestorIds, ...(lineage && { lineage }) };
 }
 
 /** Selects the matching items, the snapshots of the matching volumes, and the snapshots that they descend from. */

@@ -1,7 +1,9 @@
 /**
  * Arranges the items of a restore as the tree of volumes and snapshots that they once formed. The tree includes the
  * ancestors that were removed or are not restored, because their descendants shared blocks through them.
+ * Promoted volumes hang below the ancestors that they had at the other site.
  */
+import { handleOf, toHandles } from './labels.ts';
 import { isPending, type PlannedItem } from './plan.ts';
 
 /** The work on one volume: it passes through the contents of its snapshots, and ends with its own. */
@@ -39,10 +41,10 @@ interface Member {
   branch: Branch | null;
 }
 
-export function arrangeBranches(items: readonly PlannedItem[]): Root[] {
+/** `clusterId` is that of the backed-up cluster. */
+export function arrangeBranches(items: readonly PlannedItem[], clusterId = ''): Root[] {
   const roots: Root[] = [];
-  // Children have higher ids than their parents.
-  for (const member of linkMembers(items).sort((a, b) => b.id - a.id)) {
+  for (const member of childrenFirst(linkMembers(items, clusterId))) {
     const { item, parent, children } = member;
     children.sort((a, b) => a.id - b.id);
     member.present = item?.localId ? item : (children.find(({ present }) => present)?.present ?? null);
@@ -59,6 +61,21 @@ export function arrangeBranches(items: readonly PlannedItem[]): Root[] {
     else member.branch = branch;
   }
   return roots.reverse();
+}
+
+/** Otherwise the highest id comes first. Only a promoted volume can have a child with a lower one. */
+function childrenFirst(members: Member[]): Member[] {
+  const ordered: Member[] = [];
+  const waiting = new Map(members.map((member) => [member, member.children.length]));
+  const passed = new Set<Member>();
+  for (const first of members.sort((a, b) => b.id - a.id)) {
+    passed.add(first);
+    for (let next: Member | null = first; next && passed.has(next) && waiting.get(next) === 0; next = next.parent) {
+      ordered.push(next);
+      if (next.parent) waiting.set(next.parent, waiting.get(next.parent)! - 1);
+    }
+  }
+  return ordered;
 }
 
 const clonesOf = ({ children }: Member) => children.flatMap(({ branch }) => branch ?? []);
@@ -84,29 +101,48 @@ export function* itemsOf({ steps, volume }: Branch): Iterable<PlannedItem> {
   }
 }
 
-/** The ancestry comes from the target, so whatever contradicts the order of ids or of kinds is ignored. */
-function linkMembers(items: readonly PlannedItem[]): Member[] {
+/** The ancestry comes from the target, so a cycle, and whatever contradicts the order of ids or of kinds, is ignored. */
+function linkMembers(items: readonly PlannedItem[], clusterId: string): Member[] {
   const all: Member[] = [];
-  const byId = new Map<number, Member>();
-  const add = (id: number, isVolume: boolean, item: PlannedItem | null) => {
+  const byHandle = new Map<string, Member>();
+  const add = (id: number, isVolume: boolean, item: PlannedItem | null, handle = handleOf(clusterId, String(id))) => {
     const member: Member = { id, isVolume, item, parent: null, children: [], present: null, branch: null };
     all.push(member);
-    byId.set(id, member);
+    byHandle.set(handle, member);
     return member;
   };
   const link = (child: Member, parent: Member) => {
     child.parent = parent;
     parent.children.push(child);
   };
-  for (let child of items.map((item) => add(Number(item.description.id), item.description.kind === 'volume', item))) {
-    for (const id of child.item!.description.ancestorIds.map(Number)) {
-      const parent = byId.get(id) ?? add(id, !child.isVolume, null);
-      if (!(id < child.id) || parent.isVolume === child.isVolume) break;
-      if (child.parent === null) link(child, parent);
+  const members = items.map((item) => add(Number(item.description.id), item.description.kind === 'volume', item));
+  const lineageOf = ({ item }: Member) => toHandles(clusterId, item!.description.lineage ?? []);
+  for (const member of members) {
+    const [former] = lineageOf(member);
+    if (former !== undefined && !byHandle.has(former)) byHandle.set(former, member);
+  }
+  for (const member of members) {
+    const local = toHandles(clusterId, member.item!.description.ancestorIds);
+    const former = lineageOf(member).slice(1);
+    let child = member;
+    for (const [place, handle] of (member.item!.description.lineage ? former : local).entries()) {
+      // A snapshot must return with the volume that has it now, whichever volume that has replaced.
+      const isOwnVolume = place === 0 && !member.isVolume;
+      const isLocal = place < local.length && (isOwnVolume || handle === local[place] || byHandle.has(local[place]!));
+      const key = isLocal ? local[place]! : handle;
+      const parent = byHandle.get(key) ?? add(Number(/\d{1,16}$/.exec(key)), !child.isVolume, null, key);
+      if ((isLocal && !(parent.id < child.id)) || parent.isVolume === child.isVolume) break;
+      if (child.parent === null && !descendsFrom(parent, child)) link(child, parent);
       child = parent;
     }
   }
   // Each snapshot needs a volume to be taken from.
   for (const member of all) if (!member.isVolume && !member.parent) link(member, add(member.id - 0.5, true, null));
   return all;
+}
+
+function descendsFrom(member: Member, ancestor: Member): boolean {
+  let next = ancestor.children.length > 0 ? member : null;
+  while (next !== null && next !== ancestor) next = next.parent;
+  return next !== null;
 }

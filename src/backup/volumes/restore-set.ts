@@ -53,7 +53,7 @@ async function carryOut(plan: RestorePlan, request: VolumeSetRequest, context: C
   const count = items.filter(isPending).reduce((sum, { header }) => sum + header.dataBytes / header.chunkSize, 0);
   const chunks = context.chunks ?? new ChunkIndex(context.target, count);
   const restorer = new BranchRestorer(request, plan, { ...context, chunks });
-  const families = Map.groupBy(arrangeBranches(items), ({ first }) => first.description.image);
+  const families = Map.groupBy(arrangeBranches(items, request.clusterId), ({ first }) => first.description.image);
   const disks = new Set(await findRelatives(request.disks ?? [], items, restorer));
   // An object can be the origin of volumes, and the copy of another object's clone. Each waits for its source.
   async function restoreFamily(image: string | null): Promise<void> {

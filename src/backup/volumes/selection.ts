@@ -5,8 +5,10 @@ import type { ClusterContext, TargetContext } from '../context.ts';
 import { groupKeyOf, hasGoodData } from '../groups.ts';
 import { listHeaders } from '../history/list.ts';
 import { describeDated, isFarBehind, predates, warnOfDates } from '../history/order-doubts.ts';
+import { isBackupOf, predecessorsOf } from '../history/succession.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
+import { findCurrentHistory } from './current-history.ts';
 import { handleOf } from './labels.ts';
 
 export const LATEST = 'latest:';
@@ -83,18 +85,24 @@ async function listBackups(context: SelectionContext): Promise<Listing> {
 }
 
 async function selectLatest(name: string, listing: Listing, criteria: Criteria, context: SelectionContext) {
-  const clusterId = (await context.client?.request('identity'))?.clusterId;
-  const named = listing.headers.filter(({ volume }) => volume === name);
+  const { client } = context;
+  const clusterId = (await client?.request('identity'))?.clusterId;
+  const all = listing.headers.filter(({ volume }) => volume === name);
+  const current = client && (await findCurrentHistory(all, clusterId!, { ...context, client }));
+  const named = current ?? all;
   const identityOf = (header: Header) => handleOf(header.clusterId, header.volumeId);
   // A volume that has backups after the first one of its restored copy is still in use, as during a recovery drill.
   const isReplaced = (header: Header) => {
-    const { id, clusterId, volumeId } = header;
-    const successor = named.find((each) => {
-      const source = each.settings?.restoredFrom;
-      return source?.clusterId === clusterId && source.id === volumeId && !listing.timeline.isRestoredSnapshot(each);
-    });
-    if (successor === undefined) return false;
-    return successor.settings?.restoredFrom?.backup === id || listing.timeline.compareData(successor, header) > 0;
+    const successors = named.filter(
+      (each) =>
+        predecessorsOf(each.settings).some((source) => isBackupOf(header, source)) &&
+        !listing.timeline.isRestoredSnapshot(each),
+    );
+    const [first] = successors;
+    if (first === undefined) return false;
+    // The successor of a successor shows that the other site's volume was no drill.
+    if (successors.some((each) => each.clusterId === header.clusterId && each.settings?.predecessors)) return true;
+    return first.settings?.restoredFrom?.backup === header.id || listing.timeline.compareData(first, header) > 0;
   };
   let volumes = newestBy(named, identityOf);
   const prefer = (test: (header: Header) => boolean) => {
@@ -115,7 +123,9 @@ async function selectLatest(name: string, listing: Listing, criteria: Criteria, 
   const account = latest.labels[ACCOUNT_LABEL];
   if (account && criteria.account !== undefined && account !== criteria.account)
     throw ambiguous(`the volume '${name}' did not belong to account '${criteria.account}'`, owners);
-  if (latest !== named.at(-1))
+  if (current && latest !== all.at(-1))
+    warnings.push(`the newer backup ${all.at(-1)!.id} has writes that '${name}' did not receive before its promotion`);
+  else if (latest !== named.at(-1))
     warnings.push(`the newer backup ${named.at(-1)!.id} of a volume '${name}' is from another cluster or tenant`);
   warnings.push(
     ...warnOfDates(named.slice(0, named.indexOf(latest) + 1).filter((each) => each.clusterId === latest.clusterId)),

@@ -70,6 +70,8 @@ export async function chooseSettings(
     access,
     createdAt: new Date(clock.wallMs()).toISOString(),
     restoredFrom: isReplacement ? { clusterId: header.clusterId, id: old.id, backup: header.id } : null,
+    lineage: old.lineage,
+    predecessors: old.predecessors,
     snapshotAt: header.snapshotAt,
   };
   return { settings, omitted: omissions.map(([key]) => key) as RestoredVolume['omitted'], warnings };

@@ -42,6 +42,7 @@ const FIELD_FEATURES: Partial<Record<Field, Feature | null>> = {
   ancestorIds: 'lineage',
   restoredFrom: 'siteBackups',
   replica: 'standby',
+  lineage: 'volumeSuccession',
   replaced: 'replacedVolumes',
   restoredState: 'restoredCopies',
 } satisfies Record<Exclude<OptionalField, IgnoredField>, Feature | null>;

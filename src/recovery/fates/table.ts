@@ -33,6 +33,11 @@ export const FATES = {
       image: ['keep', 'copy', 'restore'],
       restoredFrom: ['keep', 'copy', 'translate', same('clusterId', 'id', 'backup')],
       restoredState: ['keep', 'copy', 'omit', { ...same('snapshotAt', 'sizeBytes', 'isPromoted'), root: pageRef }],
+      // A restore adds the backed-up volume to its predecessors, and gives it local ancestors.
+      lineage: ['keep', 'copy', 'translate', {
+        handles: ['keep', 'copy', 'omit'],
+        predecessors: { ...same('clusterId', 'id', 'backup'), snapshotId: ['keep', 'copy', 'restore'] },
+      }],
       scheduled: ['keep', 'copy', 'omit', same('scheduleId', 'startedAt', 'name')],
 
       replica: ['keep', 'copy', 'omit', {

@@ -24,6 +24,7 @@ import { applySettings, checkSettings, publication } from '../recovery/restores.
 import { openPromotionsOf } from '../schedules/promotions.ts';
 import type { State } from '../state.ts';
 import { checkVolumeLabels } from '../volumes/labels.ts';
+import { promotedLineage } from '../volumes/lineage.ts';
 import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
 import { appliedRun, backlog, type Standby, standbyDefinition, standbyRecord } from './records.ts';
 import { currentReplicas, partialsOf, type ReplicaRecord, replicaName, replicasOf } from './replicas.ts';
@@ -271,6 +272,8 @@ export const standbyCommands = {
         term,
       );
       setState(state, record, 'promoted');
+      const clone = volumeOf(state, id);
+      state.putVolume({ ...clone, record: { ...clone.record, ...promotedLineage(state, record) } });
       return applySettings(state, { ...volume, id });
     },
     FEATURES.standby,

@@ -3,9 +3,11 @@ import type { VolumeDescription, VolumeSettings } from '../../api/volumes/descri
 import { ACCOUNT_LABEL } from '../../base/index.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import { isInternal, isListed } from '../volumes/filters.ts';
+import { lineageOf, localAncestryOf } from './lineage.ts';
 
 export function settingsOf(registry: Registry, record: VolumeRecord): VolumeSettings {
   const { createdAt, originId, ancestorIds = [], limits = null, access = [], image = null } = record;
+  const lineage = lineageOf(registry, record);
   return {
     createdAt,
     accountId: registry.account(record.labels[ACCOUNT_LABEL] ?? '')?.accountId ?? null,
@@ -15,6 +17,8 @@ export function settingsOf(registry: Registry, record: VolumeRecord): VolumeSett
     ancestorIds: originId === null ? [] : [originId, ...ancestorIds].map(String),
     image,
     restoredFrom: record.restoredFrom ?? null,
+    ...(lineage.join() !== localAncestryOf(record).join() && { lineage }),
+    ...(record.kind === 'volume' && record.lineage && { predecessors: [...record.lineage.predecessors] }),
   };
 }
 

@@ -18,6 +18,7 @@ import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';
 import { viewVolume } from '../volumes/lists.ts';
 import { describeTrash, describeVolume } from './descriptions.ts';
+import { continueLineage } from './lineage.ts';
 
 const PAGE_RECORDS = 1000;
 
@@ -108,8 +109,9 @@ async function resolveSource(
 
 async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'publishRestore'>['body']) {
   await cluster.barrier();
+  for (const member of body.members) await continueLineage(cluster, member);
   const all = await Promise.all(
-    body.members.map(async ({ id: text, hasLoss, snapshotAt, ...member }) => {
+    body.members.map(async ({ id: text, hasLoss, snapshotAt, lineage: _, predecessors: __, ...member }) => {
       const id = Number(text) as VolumeId;
       const restoredState = member.restoredFrom && snapshotAt && (await readRestoredState(cluster, id, snapshotAt));
       return { ...member, id, lostAt: hasLoss ? cluster.now() : null, ...(restoredState && { restoredState }) };

@@ -19,6 +19,7 @@ export const STANDBY_EVENTS = {
   limitStandby: null,
   checkpointReplica: null,
   recordReplica: null,
+  recordLineage: null,
   publishReplicas: null,
   retireReplicas: null,
   cloneReplicas: ({ value: ids }) => ({

@@ -1,26 +1,26 @@
 /** The leader's side of one follower process: it starts each pass, and records its outcome. */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, BACKUP_BASE_LABEL, pause, SerialQueue, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, pause, SerialQueue, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import { doubtOf, partialsOf, type ReplicaRecord, replicasOf, type Standby } from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import type { ChangeSignal } from '../../volume/index.ts';
-import { identityOf, siblingsOf } from '../backups/bases.ts';
+import { recordLineage } from '../backups/lineage.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { noticeMarks } from './failback.ts';
 import {
   type PassReport,
   type PassState,
-  type Predecessor,
   type ReplicaState,
   STALL_MS,
   STANDBY_JOB,
   type StandbyParent,
 } from './methods.ts';
 import { shorten } from './problems.ts';
+import { findRelatives } from './relatives.ts';
 
 /** A follower that has work, but makes no progress, counts as waiting after this time. */
 const WAITING_MS = 15_000;
@@ -116,7 +116,8 @@ export class FollowerHost {
           () => null,
         ),
       propose: (command) => cluster.propose(command).then(progressed),
-      findPredecessor: ({ id }) => findPredecessor(cluster, Number(id) as VolumeId),
+      findRelatives: (query) => findRelatives(cluster, clusterId, query),
+      recordLineage: ({ id, lineage }) => recordLineage(cluster, id, lineage),
       findSuccessors: async () => {
         const names: Record<string, string> = {};
         await visitInSlices(cluster.registry.sortedRecords(), ({ name, kind, restoredFrom: from, trashed }) => {
@@ -210,17 +211,4 @@ function stateOf(record: ReplicaRecord): ReplicaState {
   const { id, blockSizeBytes } = record;
   const { settings, ...replica } = record.replica;
   return { ...replica, id, name: settings.name, blockSizeBytes, isUsable: doubtOf(record) === null };
-}
-
-function findPredecessor({ registry }: ClusterAccess, id: VolumeId): Predecessor | null {
-  const volume = registry.byId(id);
-  if (volume?.kind !== 'volume' || doubtOf(volume) !== null) return null;
-  const snapshots = siblingsOf(registry, { ...volume, originId: id }).filter((record) => doubtOf(record) === null);
-  // The location of the target, and with it the key of the label, may have been spelled differently.
-  const bases = snapshots.flatMap((record) =>
-    Object.entries(record.labels).flatMap(([key, backup]) =>
-      key.startsWith(BACKUP_BASE_LABEL) ? { backup, snapshot: identityOf(record) } : [],
-    ),
-  );
-  return { id: String(id), blockSizeBytes: volume.blockSizeBytes, bases };
 }

@@ -4,7 +4,7 @@ import type { ClusterContext } from '../../backup/context.ts';
 import type { PromotionMark } from '../../backup/standby-marks.ts';
 import type { ErrorBody, VolumeId } from '../../base/index.ts';
 import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
-import type { AppliedRun, Backlog, Command, Replica, Standby } from '../../registry/index.ts';
+import type { AppliedRun, Backlog, Command, Lineage, Replica, Standby } from '../../registry/index.ts';
 import type { Caller, None } from '../../rpc/index.ts';
 import type { TargetCall } from '../backups/methods.ts';
 
@@ -51,13 +51,24 @@ export interface PassReport {
   readonly late?: Pick<Backlog, 'groups' | 'moreGroups'>;
 }
 
-/** A volume of this cluster that a followed one was promoted or restored from. */
-export interface Predecessor {
-  readonly id: string;
+export interface RelativeQuery {
+  /** The volume of this cluster that the followed one was promoted or restored from. */
+  readonly sourceId: string | null;
+  /** The identities of a followed volume, and then its ancestors. */
+  readonly handles: readonly string[];
+  readonly image: string | null;
   readonly blockSizeBytes: number;
-  /** Its snapshots that have a backup, the newest first. */
-  readonly bases: readonly { readonly backup: string; readonly snapshot: SnapshotIdentity }[];
 }
+
+/** A record of this cluster that has data of a followed volume. */
+export type Relative =
+  | { readonly kind: 'replica'; readonly id: string; readonly backup: string; readonly content: string }
+  | {
+      readonly kind: 'volume' | 'snapshot';
+      readonly id: string;
+      /** Its snapshots that have a backup, the newest first. */
+      readonly bases: readonly { readonly backup: string; readonly snapshot: SnapshotIdentity }[];
+    };
 
 type ReplicaCommand = 'recordReplica' | 'checkpointReplica' | 'publishReplicas' | 'retireReplicas';
 
@@ -69,7 +80,8 @@ const STANDBY_PARENT = {
   propose: jobMethod<Extract<Command, { type: ReplicaCommand }>>(),
   /** Returns the bytes that the store has available, or null if that is unknown. */
   measureStore: jobMethod<None, number | null>(),
-  findPredecessor: jobMethod<{ id: string }, Predecessor | null>(),
+  findRelatives: jobMethod<RelativeQuery, Relative[]>(),
+  recordLineage: jobMethod<{ id: VolumeId; lineage: Lineage }>(),
   /** Returns the volumes that were promoted or restored from those of the followed cluster, by the ids there. */
   findSuccessors: jobMethod<None, Record<string, string>>(),
   noticePromotions: jobMethod<{ marks: readonly PromotionMark[] }>(),

@@ -21,7 +21,7 @@ import { giveName } from '../volumes/reserved-names.ts';
 import { setAside } from '../volumes/setting-aside.ts';
 import { findSuperseded, strayWarnings, takeBack } from './failback.ts';
 import { omissionWarnings, omittedVolumesOf } from './omissions.ts';
-import { findReplaced, markTrashedPredecessor, replacedName } from './replaced-volumes.ts';
+import { findReplaced, localSourceOf, markTrashedPredecessor, replacedName } from './replaced-volumes.ts';
 import { reportReplacements } from './replacement-report.ts';
 import { requireRun, SYNC_HINT } from './required-run.ts';
 import { pendingRunOf, promotedVolumeOf, standbySummary } from './views.ts';
@@ -160,14 +160,14 @@ class Promoter {
     const { cluster, standby } = this;
     refuseDoubtful(record);
     const { clusterId } = this.options.config;
-    if (!this.request.dryRun) await markTrashedPredecessor(cluster, record.replica, clusterId);
-    for (const old of findReplaced(cluster.registry, record.replica, clusterId)) {
+    if (!this.request.dryRun) await markTrashedPredecessor(cluster, record, clusterId);
+    for (const old of findReplaced(cluster.registry, record, clusterId)) {
       const name = replacedName(old, standby.standbyId);
       if (!this.request.dryRun)
         await setAside(cluster, old, name, {
           name: item.name,
           handle: item.oldHandle,
-          backup: record.replica.settings.restoredFrom?.backup,
+          backup: localSourceOf(record, clusterId)?.backup,
         });
       this.replacedIds.add(old.id);
       item.warnings.push(`the volume that it replaces keeps its data as '${name}'`);

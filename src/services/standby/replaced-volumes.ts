@@ -1,12 +1,12 @@
 /** The volumes that a promotion replaces. They keep their data, under another name. */
 import { FIRST_VOLUME, supports, type VolumeId, withSuffix } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { currentReplicas, type Registry, type Replica, type VolumeRecord } from '../../registry/index.ts';
+import { currentReplicas, type Registry, type ReplicaRecord, type VolumeRecord } from '../../registry/index.ts';
 
 /** Returns the volume that the followed one once took over from, and the one that `archipelago up` has created. */
-export function findReplaced(registry: Registry, replica: Replica, clusterId: string): VolumeRecord[] {
-  const { name } = replica.settings;
-  const old = findPredecessor(registry, replica, clusterId);
+export function findReplaced(registry: Registry, record: ReplicaRecord, clusterId: string): VolumeRecord[] {
+  const { name } = record.replica.settings;
+  const old = findPredecessor(registry, record, clusterId);
   const first = name === FIRST_VOLUME.name ? registry.byName(name) : null;
   const isUnused =
     first !== null &&
@@ -17,19 +17,27 @@ export function findReplaced(registry: Registry, replica: Replica, clusterId: st
   return [...(old === null || old.trashed ? [] : [old]), ...(isUnused ? [first] : [])];
 }
 
+/** Returns the followed volume's last identity in this cluster. Restores and other sites may lie in between. */
+export function localSourceOf({ replica, lineage }: ReplicaRecord, clusterId: string) {
+  return [replica.settings.restoredFrom, ...(lineage?.predecessors ?? [])].find(
+    (each) => each?.clusterId === clusterId,
+  );
+}
+
 /** Also finds it in the trash. */
-function findPredecessor(registry: Registry, { settings }: Replica, clusterId: string): VolumeRecord | null {
-  const { restoredFrom, createdAt } = settings;
-  const old = restoredFrom?.clusterId === clusterId ? registry.recordById(Number(restoredFrom.id) as VolumeId) : null;
+function findPredecessor(registry: Registry, record: ReplicaRecord, clusterId: string): VolumeRecord | null {
+  const { createdAt } = record.replica.settings;
+  const source = localSourceOf(record, clusterId);
+  const old = source ? registry.recordById(Number(source.id) as VolumeId) : null;
   // A cluster whose disks were rolled back uses the same ids again, but a promotion keeps the date.
   return old?.kind === 'volume' && old.createdAt <= createdAt ? old : null;
 }
 
 /** A predecessor in the trash keeps its id, so `trash restore` would let old definitions write to it again. */
-export async function markTrashedPredecessor(cluster: ClusterAccess, replica: Replica, clusterId: string) {
-  const old = findPredecessor(cluster.registry, replica, clusterId);
+export async function markTrashedPredecessor(cluster: ClusterAccess, record: ReplicaRecord, clusterId: string) {
+  const old = findPredecessor(cluster.registry, record, clusterId);
   if (!old?.trashed || old.replaced || !supports(cluster.registry.level, 'replacedVolumes')) return;
-  const replacement = { successor: replica.settings.name, replacedAt: cluster.now() };
+  const replacement = { successor: record.replica.settings.name, replacedAt: cluster.now() };
   await cluster.propose({ type: 'markReplaced', id: old.id, replacement });
 }
 
@@ -37,8 +45,8 @@ export async function markTrashedPredecessor(cluster: ClusterAccess, replica: Re
 export function findNameConflicts(registry: Registry, clusterId: string): { name: string }[] {
   const { standby } = registry;
   if (standby === null || standby.promotion !== null) return [];
-  const replicas = Array.from(currentReplicas(registry.replicas(), standby).values(), ({ replica }) => replica);
-  const holders = replicas.flatMap(({ settings }) => registry.byName(settings.name) ?? []);
+  const replicas = [...currentReplicas(registry.replicas(), standby).values()];
+  const holders = replicas.flatMap(({ replica }) => registry.byName(replica.settings.name) ?? []);
   if (holders.length === 0) return [];
   const replaced = new Set(replicas.flatMap((replica) => findReplaced(registry, replica, clusterId)));
   return holders.filter((holder) => !replaced.has(holder)).sort((a, b) => (a.name < b.name ? -1 : 1));

@@ -14,10 +14,11 @@ export function reportReplacements(
   const outdatedReferences: OutdatedReference[] = [];
   const replacedVolumes: ReplacedVolume[] = [];
   const sorted = records.toSorted((a, b) => (a.replica.settings.name < b.replica.settings.name ? -1 : 1));
-  for (const { id, replica } of sorted) {
+  for (const record of sorted) {
+    const { id, replica } = record;
     const { name, labels } = replica.settings;
     const isPending = registry.byId(id)?.replica?.state === 'current';
-    const old = findReplaced(registry, replica, clusterId).filter((each) => isPending || isReplaced(each));
+    const old = findReplaced(registry, record, clusterId).filter((each) => isPending || isReplaced(each));
     const remote = remoteReferences({ clusterId: replica.clusterId, id: replica.volumeId, labels }, name);
     // A claim follows its volume from site to site, so both volumes may have it.
     const local = old

@@ -7,6 +7,7 @@ import { type RegistryChange, replicasOf, type Standby, type VolumeRecord } from
 import { ChangeSignal } from '../../volume/index.ts';
 import { removeRecord } from '../volumes/removing.ts';
 import { FollowerHost, type FollowerHostOptions } from './follower-host.ts';
+import { findSucceededReplicas } from './relatives.ts';
 import { awaitsBackup } from './views.ts';
 
 const PARALLEL_REMOVALS = 4;
@@ -107,7 +108,7 @@ export class StandbyWorker implements LeaderWorker {
         () => tenure.succeeded(),
         (error: unknown) => tenure.failed(error),
       );
-      const isTidy = !registry.replicas().some(needsCleanup);
+      const isTidy = !registry.replicas().some(needsCleanup) && findSucceededReplicas(registry).length === 0;
       if (isTidy && tenure.isActive) await this.wait(IDLE_MS);
     }
   }
@@ -123,7 +124,7 @@ export class StandbyWorker implements LeaderWorker {
     if (ids.length > 0)
       await cluster.propose({ type: 'retireReplicas', standbyId: standby!.standbyId, ids: ids.slice(0, 1000) });
     const retired = registry.replicas().filter((record) => record.replica.state === 'retired' && !record.protected);
-    await forEachBounded(retired, PARALLEL_REMOVALS, (record) =>
+    await forEachBounded([...retired, ...findSucceededReplicas(registry)], PARALLEL_REMOVALS, (record) =>
       removeRecord(cluster, record).catch((error: unknown) => {
         // An operator may be reading it.
         if (!(error instanceof ArchipelagoError && error.code === 'in-use')) throw error;

@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { AdminClient } from '../../../src/api/client/client.ts';
+import { listBackups } from '../../../src/backup/history/list.ts';
 import { encodeManifest, type Header, readHeader } from '../../../src/backup/manifest.ts';
 import { describeBackup } from '../../../src/backup/volumes/items.ts';
 import { selectBackup, selectGroup } from '../../../src/backup/volumes/selection.ts';
@@ -15,7 +16,7 @@ const of = (account: string) => ({ labels: { 'archipelago/account': account } })
 const successor = { settings: { ...describeBackup(HEADER), restoredFrom: { clusterId: 'c', id: '1', backup: '' } } };
 
 /** Stores one backup for each day, from day 1 on. Null is a damaged one. */
-async function contextWith(backups: readonly (Partial<Header> | null)[]) {
+async function contextWith(backups: readonly (Partial<Header> | null)[], volumes: object[] = [], standby = {}) {
   const memory = new MemoryFiles();
   const target = memory.connect();
   await target.identity.initialize();
@@ -25,7 +26,11 @@ async function contextWith(backups: readonly (Partial<Header> | null)[]) {
     memory.files.set(key, fields ? encodeManifest({ header, table: new Map() }) : Buffer.from('damage'));
     memory.modifiedAtMs.set(key, Date.parse(header.snapshotAt));
   }
-  return { ...contextOf(target), client: { request: async () => ({ clusterId: 'here' }) } as unknown as AdminClient };
+  const request = async (operation: string, input?: { query?: { after?: string; trashedAfter?: string } }) => {
+    if (operation !== 'describeVolumes') return { clusterId: 'here', ...standby };
+    return input?.query?.after || input?.query?.trashedAfter ? [] : volumes;
+  };
+  return { ...contextOf(target), client: { request } as unknown as AdminClient };
 }
 
 const outcomeOf = (selection: ReturnType<typeof selectBackup>) =>
@@ -50,6 +55,39 @@ it.each<[string, (Partial<Header> | null)[], object, string]>([
   ['accepted damage', [{}, null], { acceptLoss: true }, '1'],
 ])('resolves latest:VOLUME for %s', async (_, backups, criteria, expected) => {
   expect(await outcomeOf(selectBackup('latest:disk', criteria, await contextWith(backups)))).toBe(expected);
+});
+
+/** `text` is the volume and the snapshot, as in `here/1@2`, and then those of the promoted predecessors. */
+function switched(text: string) {
+  const [own, ...predecessors] = text.split(' ').map((each) => {
+    const [clusterId = '', id = '', snapshotId = ''] = each.split(/[/@]/);
+    return { clusterId, id, snapshotId, backup: '' };
+  });
+  const settings = { ...describeBackup(HEADER), id: own!.id, ...(predecessors.length > 0 && { predecessors }) };
+  const schedule = { id: 's', name: 'mirror', run: timeOf(1) };
+  return { clusterId: own!.clusterId, volumeId: own!.id, snapshotId: own!.snapshotId, schedule, settings };
+}
+
+const FAILED_OVER = ['here/1@2', 'here/1@3', 'b/10@11 here/1@2'];
+const FOLLOWING = { state: 'following', sourceClusterId: 'b' };
+
+it.each<[string, string[], string[], object, string]>([
+  ['a promoted volume without a backup', ['b/1@2', 'b/1@3'], ['here/10@0 b/1@2'], {}, '1'],
+  ['one that has only diverged backups', ['b/1@3'], ['here/10@0 b/1@2'], {}, 'not-found'],
+  ['a failback without a backup', FAILED_OVER, ['here/20@0 b/10@11 here/1@2'], {}, '3'],
+  ['a failback', [...FAILED_OVER, 'here/20@21 b/10@11 here/1@2'], ['here/20@0 b/10@11 here/1@2'], {}, '4'],
+  ['the old primary as a standby', FAILED_OVER, ['here/1@0'], FOLLOWING, '3'],
+  ['an old primary that continues by itself', FAILED_OVER, ['here/1@0'], {}, '2'],
+  ['a third site', ['a/1@3', 'a/20@21 b/10@11 a/1@2', 'b/30@31 a/20@21 b/10@11 a/1@2'], [], {}, '3'],
+])('resolves latest:VOLUME to no diverged backup for %s', async (_, backups, volumes, standby, expected) => {
+  const descriptions = volumes.map((each) => switched(each).settings);
+  const context = await contextWith(backups.map(switched), descriptions, standby);
+  expect(await outcomeOf(selectBackup('latest:disk', {}, context))).toBe(expected);
+});
+
+it('marks the backups that follow the promotion of their volume', async () => {
+  const { backups } = await listBackups(await contextWith(FAILED_OVER.map(switched)));
+  expect(backups.map(({ diverged }) => diverged)).toEqual([undefined, true, undefined]);
 });
 
 it.each([

@@ -168,6 +168,8 @@ function sampleSite(): State {
     gcScope: undefined,
     lostWrites: undefined,
   };
+  // Ancestors from before a promotion would take the place of the local ones.
+  const noPast = { lineage: undefined, restoredFrom: undefined };
   const volume = (fields: object) =>
     sampleEntry('volume', 2, {
       ...UNOWNED,
@@ -175,8 +177,8 @@ function sampleSite(): State {
     });
   return [
     ...sampleSettings(2, { 'node.alive': false, 'scrub.running': null }),
-    volume({ id: 2, name: 'image@1', kind: 'snapshot', originId: 1, ancestorIds: undefined }),
-    volume({ id: 3, name: 'clone', originId: 2, ancestorIds: [1] }),
+    volume({ id: 2, name: 'image@1', kind: 'snapshot', originId: 1, ancestorIds: undefined, ...noPast }),
+    volume({ id: 3, name: 'clone', originId: 2, ancestorIds: [1], 'lineage.handles': [] }),
   ];
 }
 

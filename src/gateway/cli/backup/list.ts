@@ -1,6 +1,7 @@
 /** `archipelago backup ls`. */
 
-import type { BackupView } from '../../../api/backups/views.ts';
+import { Option } from 'commander';
+import type { BackupList } from '../../../api/backups/views.ts';
 import { damageWarnings } from '../../../backup/source-damage.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
@@ -12,14 +13,19 @@ import { type ObjectListOptions, objectListOptions, runObjectListing } from './l
 import { asOfOption, OBJECT, targetOptions } from './options.ts';
 import { runOnTarget } from './runner.ts';
 
-export const listCommand = (): LeafCommand<ObjectListOptions> => ({
+export const listCommand = (): LeafCommand<ObjectListOptions & { diverged?: true }> => ({
   usage: 'ls [volume]',
   summary: 'List the backups in a target, oldest first, or the backed-up objects',
   details:
     'In place of a volume, object:/ lists the accounts of the newest site backup, object:/ACCOUNT its buckets, and ' +
     'object:/ACCOUNT/BUCKET[/PREFIX] its objects. ' +
     'A warning names each manifest that is damaged or has a newer format. Needs no cluster.',
-  options: [...targetOptions('--from'), asOfOption(), ...objectListOptions()],
+  options: [
+    ...targetOptions('--from'),
+    asOfOption(),
+    new Option('--diverged', 'list only the backups that are later than the promotion of their volume'),
+    ...objectListOptions(),
+  ],
   examples: [
     'backup ls --from /mnt/backups',
     'backup ls disk1 --from s3://backups/cluster1 --json',
@@ -28,7 +34,10 @@ export const listCommand = (): LeafCommand<ObjectListOptions> => ({
   async run(call) {
     const [name] = call.args;
     // The name of a volume has no slash.
-    if (name?.startsWith(OBJECT) && name.includes('/')) return runObjectListing(call, name.slice(OBJECT.length));
+    if (name?.startsWith(OBJECT) && name.includes('/')) {
+      if (call.options.diverged) throw new ArchipelagoError('invalid-argument', '--diverged applies only to volumes');
+      return runObjectListing(call, name.slice(OBJECT.length));
+    }
     const stray = objectListOptions().find((option) => option.attributeName() in call.options);
     if (stray) throw new ArchipelagoError('invalid-argument', `${stray.long} needs a path, such as object:/ACCOUNT`);
     const list = await runOnTarget(call, call.options.from, 'list', {}, 'Listing');
@@ -38,17 +47,19 @@ export const listCommand = (): LeafCommand<ObjectListOptions> => ({
       return { json: [], text };
     }
     warn(list.unreadable.map(({ problem }) => problem));
-    const backups = list.backups.filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name));
+    const backups = list.backups
+      .filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name))
+      .filter(({ diverged }) => diverged || !call.options.diverged);
     warn(backups.flatMap(damageWarnings));
     return { json: backups, text: backups.length === 0 ? 'No backups.' : backupTable(backups) };
   },
 });
 
-function backupTable(backups: readonly BackupView[]): string {
+function backupTable(backups: BackupList['backups']): string {
   const hasSources = backups.some(({ snapshotName, group }) => snapshotName || group);
-  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule, snapshotName, group }) => [
+  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule, snapshotName, group, diverged }) => [
     id,
-    volume,
+    diverged ? `${volume} (diverged)` : volume,
     formatTime(snapshotAt),
     formatSize(size),
     formatSize(dataBytes),

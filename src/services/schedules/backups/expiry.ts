@@ -1,16 +1,18 @@
 /** Decides which backups of volumes a run removes. */
 import type { BackupView } from '../../../api/backups/views.ts';
 import { completeGroups, hasGoodData } from '../../../backup/groups.ts';
+import {
+  continuedBackups,
+  type LinkedBackup,
+  linkVolumes,
+  volumeHandleOf,
+} from '../../../backup/history/succession.ts';
+import { handleOf } from '../../../backup/volumes/labels.ts';
 import { DAY_MS } from '../../../base/index.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';
 
-export type ScheduledBackup = Pick<
-  BackupView,
-  'id' | 'clusterId' | 'volumeId' | 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'
-> & {
-  readonly settings?: { readonly restoredFrom: { readonly clusterId: string; readonly id: string } | null } | undefined;
-};
+export type ScheduledBackup = LinkedBackup & Pick<BackupView, 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'>;
 
 /** The state of the cluster just before a removal. */
 export interface RetentionFacts {
@@ -25,6 +27,8 @@ export interface RetentionFacts {
   readonly volumeIds: readonly string[];
   /** The volumes of this cluster from which those were restored. */
   readonly sourceIds: readonly string[];
+  /** Those of `volumeIds` that a promotion or a restore has replaced. */
+  readonly replacedIds: readonly string[];
   /** The volumes that the schedule covers. */
   readonly coveredIds: readonly string[];
   readonly wallMs: number;
@@ -58,16 +62,15 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
   const wholeAndGood = new Set(completeGroups([...good]).flat());
   // A repeated group, or the worker of a previous leader, adds a second backup to a run.
   const bestOf = (some: ScheduledBackup[]) => some.findLast(isWhole) ?? some.findLast(isIntact) ?? some.at(-1);
-  const existing = new Set(facts.volumeIds);
   // Until a restored volume has a backup of its own, those of its source are its last ones.
-  const needed = new Set([...existing, ...facts.sourceIds]);
+  const needed = new Set([...facts.volumeIds, ...facts.sourceIds]);
   const isNeeded = ({ clusterId, volumeId }: ScheduledBackup) => clusterId === facts.clusterId && needed.has(volumeId);
   const covered = new Set(facts.coveredIds);
   // Either clock may be wrong.
   const isOutdated = (backup: ScheduledBackup) =>
     Math.min(wallMs - dateMsOf(backup, own, wallMs), agesMs.get(backup.id) ?? 0) / DAY_MS >
     (schedule.keepRemovedDays ?? Infinity);
-  return historiesOf(own, facts.clusterId, existing).flatMap(({ volumeId, history }) => {
+  return historiesOf(own, backups, facts).flatMap(({ volumeId, history, switchIds }) => {
     if (!history.some(isNeeded) && history.every(isOutdated)) return history.map(({ id }) => id);
     const byRun = Map.groupBy(history, runOf);
     if (!byRun.has(startedAt) && !(isFull && covered.has(volumeId))) return [];
@@ -76,6 +79,9 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
     const kept = new Set([history.findLast(isIntact), history.findLast(isWhole)]);
     for (const kind of [good, wholeAndGood]) kept.add(history.findLast((backup) => kind.has(backup)));
     for (const run of applyRetention([...byRun.keys()], schedule)) kept.add(bestOf(byRun.get(run)!));
+    // Without this backup, the earlier ones of its volume could not be told from diverged ones.
+    for (const last of history.filter(({ id }) => switchIds.has(id)))
+      if (history.some((each) => kept.has(each) && volumeHandleOf(each) === volumeHandleOf(last))) kept.add(last);
     return history.filter((backup) => !kept.has(backup)).map(({ id }) => id);
   });
 }
@@ -100,27 +106,49 @@ export function ownHistory<Backup extends ScheduledBackup>(all: readonly Backup[
 }
 
 /**
- * Returns the backups of each volume of this cluster, oldest first. Volume ids repeat in other clusters, whose backups
- * count only as the past of a volume that was restored from them.
+ * Returns the history of each volume of this cluster, oldest first: the backups among `own` of its predecessors, and
+ * its own. Volume ids repeat in other clusters, whose backups count only as the past of a successor.
  */
-function historiesOf(backups: readonly ScheduledBackup[], ownClusterId: string, existing: ReadonlySet<string>) {
-  const unclaimed = Map.groupBy(backups, ({ clusterId, volumeId }) => `${clusterId}/${volumeId}`);
-  const places = new Map(backups.map((backup, place) => [runOf(backup), place]));
+function historiesOf(own: readonly ScheduledBackup[], all: readonly ScheduledBackup[], facts: RetentionFacts) {
+  const unclaimed = Map.groupBy(own, volumeHandleOf);
+  const byVolume = Map.groupBy(all, volumeHandleOf);
+  const links = linkVolumes(all);
+  const ownClusterIds = new Set(own.map(({ clusterId }) => clusterId));
+  const retired = new Set(facts.replacedIds).difference(new Set(facts.coveredIds));
+  const inUse = new Set(facts.volumeIds).difference(retired);
+  const places = new Map(own.map((backup, place) => [runOf(backup), place]));
   // Only dates compare the runs of two clusters.
   const precedes = (a: ScheduledBackup, b: ScheduledBackup) =>
     a.clusterId === b.clusterId ? places.get(runOf(a))! < places.get(runOf(b))! : runOf(a) < runOf(b);
-  const claim = (clusterId: string, volumeId: string, before?: ScheduledBackup): ScheduledBackup[] => {
-    const key = `${clusterId}/${volumeId}`;
-    // The source may have had further backups after the restore.
-    const history = (unclaimed.get(key) ?? []).filter((backup) => before === undefined || precedes(backup, before));
-    unclaimed.delete(key);
-    const source = history.at(-1)?.settings?.restoredFrom;
-    if (!source || (source.clusterId === ownClusterId && existing.has(source.id))) return history;
-    return [...claim(source.clusterId, source.id, history[0]), ...history];
+  const claim = (handle: string, test: (backup: ScheduledBackup) => boolean) => {
+    const { claimed = [], rest = [] } = Object.groupBy(unclaimed.get(handle) ?? [], (each) =>
+      test(each) ? 'claimed' : 'rest',
+    );
+    unclaimed.set(handle, rest);
+    return claimed;
   };
-  // The newest first, so that a restored volume precedes its source.
-  return backups.toReversed().flatMap(({ clusterId, volumeId }) => {
-    const history = clusterId === ownClusterId ? claim(clusterId, volumeId) : [];
-    return history.length === 0 ? [] : { volumeId, history };
+  // The newest first, so that a successor precedes its predecessors.
+  return own.toReversed().flatMap(({ clusterId, volumeId }) => {
+    let successor = { clusterId, handle: handleOf(clusterId, volumeId) };
+    let history = clusterId === facts.clusterId ? claim(successor.handle, () => true) : [];
+    if (history.length === 0) return [];
+    const switchIds = new Set<string>();
+    for (const visited = new Set<string>(); !visited.has(successor.handle); ) {
+      visited.add(successor.handle);
+      const source = links.get(successor.handle);
+      if (source === undefined || (source.clusterId === facts.clusterId && inUse.has(source.id))) break;
+      const handle = handleOf(source.clusterId, source.id);
+      // An operator's restore rejects the later backups of its source. A switch of sites only lacks them.
+      const isSwitch = source.snapshotId !== null || !ownClusterIds.has(successor.clusterId);
+      const continued = new Set(isSwitch ? continuedBackups(source, byVolume.get(handle) ?? []) : []);
+      if (isSwitch && source.snapshotId === null) switchIds.add(source.backup);
+      // The source may have had further backups after the restore.
+      history = [
+        ...claim(handle, (each) => (isSwitch ? continued.has(each) : precedes(each, history[0]!))),
+        ...history,
+      ];
+      successor = { clusterId: source.clusterId, handle };
+    }
+    return { volumeId, history, switchIds };
   });
 }

@@ -9,7 +9,7 @@ import {
   type WorkerSetup,
 } from '../../../cluster/backup-worker-methods.ts';
 import type { ClusterAccess } from '../../../cluster/cluster-access.ts';
-import { latestStartOf } from '../../../registry/index.ts';
+import { isReplaced, latestStartOf } from '../../../registry/index.ts';
 import type { Handlers } from '../../../rpc/index.ts';
 import { ChangeSignal } from '../../../volume/index.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
@@ -188,6 +188,7 @@ class HostedWorker {
     const volumes = registry.sortedRecords().filter(({ kind }) => kind === 'volume');
     const volumeIds = volumes.map(({ id }) => String(id));
     const sourceIds = volumes.flatMap(({ restoredFrom: from }) => (from?.clusterId === clusterId ? from.id : []));
+    const replacedIds = volumes.filter(isReplaced).map(({ id }) => String(id));
     const coveredIds = volumesOf(registry, schedule).map(({ id }) => String(id));
     const adoptedClusterIds = registry.siteRestore?.adoptedClusterIds ?? [];
     return {
@@ -197,6 +198,7 @@ class HostedWorker {
       adoptedClusterIds,
       volumeIds,
       sourceIds,
+      replacedIds,
       coveredIds,
       wallMs: clock.wallMs(),
     };

@@ -9,7 +9,7 @@ import { BACKUP_BASE_LABEL, CLAIM_LABEL, type PageRef, REPLACED_LABEL } from '..
 import { visitInSlices } from '../../../cluster/slices.ts';
 import { currentReplicas, type Registry, replicasOf, type VolumeRecord } from '../../../registry/index.ts';
 import { isInternal, isListed } from '../../volumes/filters.ts';
-import { findReplaced } from '../replaced-volumes.ts';
+import { findReplaced, localSourceOf } from '../replaced-volumes.ts';
 
 export const DRILL_LABEL = 'standby-drill';
 
@@ -43,9 +43,9 @@ export async function findCandidates(registry: Registry, clusterId: string): Pro
   const all = registry.replicas();
   const needed = new Set(standby === null ? [] : replicasOf(all, standby).map(({ id }) => id));
   const continued = new Map<number, string>();
-  for (const { replica } of followed === null ? [] : currentReplicas(all, standby!).values()) {
-    const { id, backup } = replica.settings.restoredFrom ?? {};
-    for (const old of findReplaced(registry, replica, clusterId))
+  for (const record of followed === null ? [] : currentReplicas(all, standby!).values()) {
+    const { id, backup } = localSourceOf(record, clusterId) ?? {};
+    for (const old of findReplaced(registry, record, clusterId))
       if (String(old.id) === id) continued.set(old.id, backup!);
   }
   const originOf = (record: VolumeRecord): Leftover['origin'] | null => {

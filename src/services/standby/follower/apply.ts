@@ -12,7 +12,7 @@ import type { FollowerContext, ReplicaState } from '../methods.ts';
 import { type Copied, fillInSegments, openPartial, withChunkIndex } from './checkpoints.ts';
 import type { LocalCopies } from './local-copies.ts';
 import type { Group, Member } from './plan.ts';
-import { familyOf, isIntact, type Seed, seedOf, withSeed } from './seeds.ts';
+import { familyOf, isIntact, lineageOf, type Seed, seedOf, withSeed } from './seeds.ts';
 
 /** A merge may take as long as the transfer before it, and at least this long. */
 const MIN_MERGE_MS = 10_000;
@@ -44,8 +44,10 @@ export async function applyGroup(group: Group, application: Application, context
     else changed.push(update);
   }
   const expected = group.flatMap(({ description }) => replicas.get(description.id)?.id ?? []);
-  const record = ({ replica }: Update, id: VolumeId) =>
-    request('propose', { type: 'recordReplica', standbyId, id, replica });
+  const record = async (update: Update, id: VolumeId) => {
+    await request('propose', { type: 'recordReplica', standbyId, id, replica: update.replica });
+    await request('recordLineage', { id, lineage: lineageOf(update) });
+  };
   const remember = (update: Update, id: VolumeId) => replicas.set(update.replica.volumeId, stateOf(update, id));
   for (const update of unchanged.keys()) application.onRemaining(update, 0);
   // A hidden snapshot lasts only as long as its session.
@@ -78,7 +80,15 @@ async function readUpdate(
   const snapshotId = Number(header.snapshotId);
   if (!Number.isSafeInteger(snapshotId) || snapshotId < 0)
     throw new ArchipelagoError('corrupt', `backup ${header.id} has an invalid snapshot id`);
-  const { id: volumeId, kind: _kind, ancestorIds: _ancestorIds, image: _image, ...settings } = description;
+  const {
+    id: volumeId,
+    kind: _kind,
+    ancestorIds: _ancestorIds,
+    image: _image,
+    lineage: _lineage,
+    predecessors: _predecessors,
+    ...settings
+  } = description;
   const source = { clusterId: header.clusterId, schedule, volumeId, backup: header.id, run: runIdOf(header)! };
   const data = {
     snapshotId,

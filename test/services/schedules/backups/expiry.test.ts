@@ -7,33 +7,41 @@ const identityOf = (letter: string) => ({ clusterId: letter < 'a' ? 'other' : 'o
 /**
  * An id starts with the volume, in uppercase for another cluster, and the run. These may follow: `t` for another
  * schedule of the same name, `-` for none, `g1` for a group of two, `<A` for the source of a restore, `!` for damage,
- * `?` for a backup of damaged data.
+ * `?` for a backup of damaged data. `<a2` also names the run of the source, and `^B3a2` lists promoted predecessors.
  */
 function backupOf(id: string): ScheduledBackup {
-  const [, volume, day, schedule = 's', group, source] = /^(\w)(\d)([t-])?(g\d)?(?:<(\w))?/.exec(id)!;
+  const [, volume, day, schedule = 's', group, source, run = '', promoted] =
+    /^(\w)(\d)([t-])?(g\d)?(?:<(\w)(\d)?)?(?:\^(\w+))?/.exec(id)!;
+  const predecessors = promoted
+    ?.match(/../g)
+    ?.map((each) => ({ ...identityOf(each[0]!), backup: each, snapshotId: each[1]! }));
   const { clusterId, id: volumeId } = identityOf(volume!);
   return {
-    ...{ id, clusterId, volumeId, snapshotAt: dayOf(day!) },
+    ...{ id, clusterId, volumeId, snapshotId: day!, snapshotAt: dayOf(day!) },
     schedule: schedule === '-' ? null : { id: schedule, name: 'nightly', run: dayOf(day!) },
     sourceDamage: id.endsWith('?') ? 'damaged' : undefined,
     group: group ? { id: group, members: 2 } : null,
-    settings: { restoredFrom: source ? identityOf(source) : null },
+    settings: { restoredFrom: source ? { ...identityOf(source), backup: source + run } : null, predecessors },
   };
 }
 
 const FACTS = {
-  ...{ startedAt: dayOf('5'), wallMs: Date.parse(dayOf('5')), clusterId: 'ours', volumeIds: ['a', 'b'] },
+  ...{ startedAt: dayOf('5'), wallMs: Date.parse(dayOf('5')), clusterId: 'ours', volumeIds: ['a', 'b', 'r'] },
+  replacedIds: ['r'],
   adoptedClusterIds: ['other'],
   sourceIds: ['v'],
   coveredIds: ['a', 'b'],
   schedule: { scheduleId: 's', keep: 2, createdAt: dayOf('5') },
 };
 
-function expired(text: string, isFull = false, settings = {}): string {
+function expired(text: string, isFull = false, settings = {}, adoptedClusterIds = ['other']): string {
   const ids = text.split(' ');
   const state = { backups: ids.map(backupOf), damagedIds: new Set(ids.filter((id) => id.endsWith('!'))), isFull };
   const agesMs = new Map(ids.map((id) => [id, Infinity]));
-  return expiredBackups({ ...state, agesMs }, { ...FACTS, schedule: { ...FACTS.schedule, ...settings } })
+  return expiredBackups(
+    { ...state, agesMs },
+    { ...FACTS, adoptedClusterIds, schedule: { ...FACTS.schedule, ...settings } },
+  )
     .sort()
     .join(' ');
 }
@@ -61,6 +69,31 @@ it.each([
   ['no member of the last intact group', 'a1g1 b1g1 a3g3 b3g3! a5g5! b5g5', ''],
 ])('run 5 of a schedule that keeps 2 prunes %s', (_, ids, expected) => {
   expect(expired(ids)).toBe(expected);
+});
+
+it.each([
+  ['the past of the replaced volume', 'x1 x2 B3t^x2 a4^B3x2 a5^B3x2', 'x1 x2'],
+  ['that past while the replaced volume exists', 'r1 r2 a5^B3r2', 'r1'],
+  ['nothing of a replaced volume that is in use again', 'b1 b2 a4^B3b2 a5^B3b2', ''],
+  ['no diverged backup, which also displaces none', 'x1 x2 x3 x4 a5^B3x2', 'x1'],
+  ['no diverged backup once the promoted one has expired', 'x3 a4^B3x2 a5^B3x2', ''],
+  ['the past behind volumes whose backups have all expired', 'x1 a4^C3y3B2x1 a5^C3y3B2x1', 'x1'],
+  ['the past of promotions that version 0.6.0 has made', 'x1 x2 x3 B3t<x2 a4<B3 a5<B3', 'x1 x2'],
+  ['nothing behind such a promotion if its backup is gone', 'x1 x3 B3t<x2 a4<B3 a5<B3', ''],
+  ['each backup once if the predecessors form a cycle', 'x1^a5 x2^a5 a4^x2 a5^x2', 'x1^a5 x2^a5'],
+])('after a failback, a schedule that keeps 2 prunes %s', (_, ids, expected) => {
+  expect(expired(ids, false, {}, [])).toBe(expected);
+});
+
+it('keeps the backup that version 0.6.0 has promoted while it keeps an earlier one of that volume', () => {
+  const backups = ['x1', 'x2', 'B3t<x2', 'a4<B3', 'a5<B3'].map(backupOf);
+  backups[0] = { ...backups[0]!, schedule: { id: 's', name: 'nightly', run: '2025-12-01T00:00:00.000Z' } };
+  const facts = { ...FACTS, adoptedClusterIds: [], schedule: { ...FACTS.schedule, keepMonthly: 2 } };
+  expect(expiredBackups({ backups, damagedIds: new Set(), isFull: false, agesMs: new Map() }, facts)).toEqual([]);
+});
+
+it('expires diverged backups like those of any removed volume, on request', () => {
+  expect(expired('x1 x2 r2 a4^B3x1 a5^B3x1 b5^B3r1', false, { keepRemovedDays: 2 }, [])).toBe('x1 x2');
 });
 
 it('takes from a full target what exceeds the retention, but no last good backup', () => {
