@@ -125,7 +125,7 @@ export const scheduleRecord = z.strictObject({
   promotions: z.array(promotionNotice.extend({ isAccepted: z.boolean() })).exactOptional(),
   /** Level 7: the leader has started the unfinished run by itself, so that run may omit slow groups. */
   isAutomatic: flag,
-  /** Level 7: a sweep that has outlasted its run, until one succeeds. The errors are those of the last one that ended. */
+  /** Level 7: a sweep that has outlasted its run, until one succeeds, with the errors of the last one. */
   unfinishedSweep: z
     .strictObject({ targetId: z.string(), startedAt: time, errors: z.array(errorBody) })
     .exactOptional(),

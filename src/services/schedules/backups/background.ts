@@ -1,7 +1,7 @@
 /**
  * The work of a backup schedule that has outlasted its run, on the leader (docs/design/adr/0064-slow-groups.md).
  *
- * A **transfer** is the backup of one group that its run has left behind; the group is **busy** until the transfer ends.
+ * A **transfer** is the backup of one group that its run has left behind; the group is **busy** until its end.
  * Invariant: a volume has at most one transfer, and a schedule at most one sweep. None of this state is needed for
  * correctness: after its loss, the next run starts the group and the sweep again.
  */
