@@ -111,7 +111,7 @@ const restoredFrom = z.strictObject({ clusterId: z.string(), id: z.string(), bac
 export const lineage = z.strictObject({
   /** The volume and its ancestors, nearest first, each as the cluster and id that it had first. May be empty. */
   handles: z.array(z.string()),
-  /** The volumes that it continues, nearest first. `snapshotId` is that of the backup, if a promotion has recorded it. */
+  /** The volumes that it continues, nearest first. Only a promotion records the `snapshotId` of the backup. */
   predecessors: z.array(restoredFrom.extend({ snapshotId: z.string().nullable() })),
 });
 

@@ -101,7 +101,7 @@ export function* itemsOf({ steps, volume }: Branch): Iterable<PlannedItem> {
   }
 }
 
-/** The ancestry comes from the target, so a cycle, and whatever contradicts the order of ids or of kinds, is ignored. */
+/** The ancestry comes from the target, so cycles and links against the order of ids or kinds are ignored. */
 function linkMembers(items: readonly PlannedItem[], clusterId: string): Member[] {
   const all: Member[] = [];
   const byHandle = new Map<string, Member>();

@@ -1,4 +1,4 @@
-/** Finds what a standby's cluster has of a followed volume: its earlier copies, and the relatives that share its data. */
+/** Finds what this cluster has of a followed volume: its earlier copies, and the relatives that share its data. */
 import { handleOf, toHandles } from '../../backup/volumes/labels.ts';
 import { BACKUP_BASE_LABEL, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -67,7 +67,7 @@ function describeRelative(registry: Registry, record: VolumeRecord): Relative {
   return { id: String(id), kind: kind === 'volume' ? kind : 'snapshot', bases };
 }
 
-/** Returns the replicas that an earlier standby has left, and whose volumes the present one follows at their new site. */
+/** Returns the replicas of an earlier standby whose volumes the present one follows at their new site. */
 export function findSucceededReplicas(registry: Registry): ReplicaRecord[] {
   const { standby } = registry;
   const all = registry.replicas();
