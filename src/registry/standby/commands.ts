@@ -61,6 +61,12 @@ export const standbyCommands = {
         }
         release(state, previous);
       }
+      // Only a standby of the same schedule can continue a first copy.
+      for (const record of state.replicas()) {
+        const { state: was, schedule, clusterId } = record.replica;
+        if (was === 'partial' && (schedule !== standby.schedule || clusterId !== (standby.clusterId ?? clusterId)))
+          setState(state, record, 'retired');
+      }
       const progress = {
         applied: null,
         newestRun: null,

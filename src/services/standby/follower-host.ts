@@ -70,6 +70,8 @@ export class FollowerHost {
       const options = { handlers: this.handlers(signal), signal, stallMs: STALL_MS };
       await backupProcesses.start(STANDBY_JOB, { call: { target: this.standby.target, clusterId } }, options);
     } catch (cause) {
+      // A later report of the watch would hide the failure.
+      ended.abort();
       this.progressedMs = null;
       const problem = ArchipelagoError.from(cause, 'following the target').toBody();
       if (!signal.aborted) await this.report({ problem, finishedPass: this.standby.wantedPass });

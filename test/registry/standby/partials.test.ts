@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { findBases } from '../../../src/services/backups/bases.ts';
 import { NOON } from '../harness.ts';
 import { following, version } from './following.ts';
-import { publicationOf, replicaOf, STANDBY_ID as standbyId } from './support.ts';
+import { DEFINITION, publicationOf, replicaOf, STANDBY_ID as standbyId } from './support.ts';
 
 function copying() {
   const standby = following();
@@ -52,5 +52,15 @@ it.each([
 ])('treats a checkpoint like the replicas when the standby stops: removal %s', (removesReplicas, state) => {
   const { harness, big } = copying();
   harness.do({ type: 'stopStandby', standbyId, removesReplicas });
+  expect(big().at(-1)).toBe(`big 2 ${state} false`);
+});
+
+it.each([
+  ['mirror', 'partial'],
+  ['other', 'retired'],
+])('keeps a checkpoint only for a later standby of its schedule: %s', (schedule, state) => {
+  const { harness, big } = copying();
+  harness.do({ type: 'stopStandby', standbyId, removesReplicas: false });
+  harness.do({ type: 'followStandby', standby: { ...DEFINITION, standbyId: 'next', schedule } });
   expect(big().at(-1)).toBe(`big 2 ${state} false`);
 });

@@ -53,6 +53,6 @@ it('has no metric for the failed run that found the promotion', () => {
     scheduleMetrics([{ ...of, last } as never]).flatMap((family) =>
       /last_run/.test(family.name) ? family.values : [],
     );
-  expect(samples(definition('other'))).toHaveLength(2);
+  expect(samples(definition('other'))).toHaveLength(3);
   expect(samples(schedule!)).toEqual([]);
 });

@@ -39,7 +39,8 @@ function checkFollowing(summary: StandbySummary): RuleResults {
         (behind ? ` ${describeBehind(behind)}.${behind.othersCurrent ? ' All others are up to date.' : ''}` : ''),
       hint:
         sourceClusterId === null
-          ? 'The target has no run of that name. Run the schedule at the primary, or repeat `archipelago standby follow`.'
+          ? 'The target has no run of that name. Run the schedule at the primary, or repeat ' +
+            '`archipelago standby follow`.'
           : "Check `archipelago standby status` here, and the schedule's target and runs at the primary.",
     },
   ];

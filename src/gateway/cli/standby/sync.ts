@@ -10,8 +10,8 @@ export function syncCommand(): LeafCommand<object> {
     usage: 'sync',
     summary: 'Wait until the standby has applied all that the target has now',
     details:
-      'It exits with status 1 if the target is unreachable, if a backup could not be applied, or if the schedule has no whole ' +
-      'run yet. It warns if the newest run is too old.',
+      'It exits with status 1 if the target is unreachable, if a backup could not be applied, or if the schedule ' +
+      'has no whole run yet. It warns if the newest run is too old.',
     examples: ['standby sync'],
     async run({ api }) {
       const view = await api('syncStandby');

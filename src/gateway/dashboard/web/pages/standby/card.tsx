@@ -65,7 +65,7 @@ export function StandbyOverview() {
       Details
     </a>
   );
-  const description = `This cluster is a standby. It follows the schedule ${standby.schedule} of another one.`;
+  const description = `This cluster is a standby. It follows another cluster's schedule ${standby.schedule}.`;
   return (
     <Card title="Standby" description={description} actions={details} flush>
       <div class="standby">
@@ -80,7 +80,7 @@ function lagsOf({ lagSeconds, behind, promotion }: StandbyView): (Fact | false)[
   const others = behind?.otherLagSeconds ?? null;
   return [
     promotion === null && ['Lag', lagSeconds === null ? 'No whole run yet' : formatDuration(lagSeconds * 1000)],
-    others !== null && ['Lag without the groups behind', formatDuration(others * 1000)],
+    others !== null && ['Lag of the other groups', formatDuration(others * 1000)],
   ];
 }
 
