@@ -36,7 +36,7 @@ export const STANDBY_BUGS: readonly ModelBug[] = [
   {
     name: 'unmatched-seed-counts-as-empty',
     mistake: 'a standby does not read a seed that matches no manifest',
-    seed: 3,
+    seed: 7,
     caughtBy: 'correct-or-error',
     plant: () =>
       replace(HiddenVolume.prototype, HiddenVolume.prototype['scan'], async (original, chunkSize) => ({
