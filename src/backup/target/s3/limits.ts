@@ -28,8 +28,8 @@ const LIMIT = /\b(quota|cap|capacity|limit)\b/i;
 const RATE = /\b(rate|per second)\b/i;
 const USAGE = /\b(download|bandwidth|egress|traffic|transactions?|requests? quota)\b/i;
 const SPACE = /\b(quota|storage|capacity)\b/i;
-const FULL =
-  /\b(no space left|out of (disk )?space|(insufficient|not enough) (disk |free )?(space|storage)|(bucket|disk|storage) (is )?full)\b/i;
+const FULL = /\b(bucket|disk|storage) (is )?full\b/i;
+const LACKING = /\b(no|out of|insufficient|not enough) (disk |free )?(space|storage)\b(?! class)/i;
 
 /** Only the refusal of an upload can mean a lack of space by its message. */
 export function limitOf({ status, name, message }: Refusal, isUpload: boolean): Limit | null {
@@ -40,5 +40,5 @@ export function limitOf({ status, name, message }: Refusal, isUpload: boolean): 
   if (isExceeded && USAGE.test(text)) return status === 429 || status >= 500 ? 'rate' : 'usage';
   if (status === 429 || RATE_NAMES.test(name)) return 'rate';
   if (SPACE_NAMES.test(name)) return 'space';
-  return isUpload && ((isExceeded && SPACE.test(text)) || FULL.test(text)) ? 'space' : null;
+  return isUpload && ((isExceeded && SPACE.test(text)) || FULL.test(text) || LACKING.test(text)) ? 'space' : null;
 }

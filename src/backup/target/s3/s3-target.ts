@@ -90,6 +90,7 @@ export class S3Target implements Transport {
   async noncurrentVersions(): Promise<NoncurrentVersions | null> {
     const { Bucket, Key: prefix } = this.bucket.addressOf(`${CHUNKS}/`);
     const examine = <Result>(call: (s3: S3) => Promise<Result>) =>
+      // The configuration is then unknown, which must not fail a backup.
       this.bucket.attempt('examining', '', call).catch(() => undefined);
     // If the key may not read the configuration, a delete marker still proves the versioning.
     if (!this.hasLeftVersions && !(await examine((s3) => s3.getBucketVersioning({ Bucket })))?.Status) return null;
