@@ -3,6 +3,7 @@ import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
 import type { ScheduleView } from '../../../src/api/schedules.ts';
 import type { Promotion, StandbyView } from '../../../src/api/standby.ts';
+import type { Cleanup } from '../../../src/api/standby-cleanup.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { MIB } from '../support/backups.ts';
 import { daemonTest } from '../support/daemon-test.ts';
@@ -120,6 +121,15 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   });
   await expect.poll(primary.findings, SOON).not.toContain('promotion-unfinished');
   expect(await standby.cluster.json('standby', 'sync')).toMatchObject({ volumes: NAMES.map((name) => ({ name })) });
+
+  const leftovers: string[] = [];
+  await type('Clean up', (_, { items }: Cleanup) =>
+    leftovers.push(...items.map((each) => `${each.origin} ${each.state}`)),
+  );
+  // The old volumes of the primary have diverged writes.
+  expect(leftovers).toEqual(
+    ['replaced spared', 'superseded planned', 'restored planned'].flatMap((each) => [each, each]),
+  );
 
   // A repeated promotion must not resume a schedule that the other site has superseded since.
   await standby.cluster.json('standby', 'promote', '--yes');

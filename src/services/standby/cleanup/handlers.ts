@@ -54,7 +54,7 @@ async function cleanUp(
   const names = new Set(removals.map(({ item }) => item.name));
   const unknown = discard.find((name) => !names.has(name));
   if (unknown !== undefined)
-    throw new ArchipelagoError('not-found', `no takeover has left a volume '${unknown}'`, {
+    throw new ArchipelagoError('invalid-argument', `no takeover has left a volume '${unknown}'`, {
       hint: 'list them with `archipelago standby cleanup --dry-run`',
     });
   removals.push(...((await accounts?.assess()) ?? []));
