@@ -1,10 +1,11 @@
 /** What the target holds while a volume's backup, or a sweep, outlasts its run. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { AdminClient } from '../../../src/api/client/client.ts';
 import { readCatalog } from '../../../src/backup/site/catalog.ts';
 import { removeWithParts } from '../../../src/backup/site/retention.ts';
 import { finishRun } from '../../../src/backup/site/run.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';
+import { DAMAGED } from '../../../src/backup/target/format.ts';
 import { maintain } from '../../../src/services/schedules/backups/maintenance.ts';
 import type { WorkerContext } from '../../../src/services/schedules/backups/methods.ts';
 import { backUp, imageOf } from '../support.ts';
@@ -58,4 +59,25 @@ it('removes only chunks in a sweep that a later run has overtaken', async () => 
   expect([result.pruned, result.freedBytes > 0, await target.runs()]).toEqual([0, true, [1, 2]]);
   // The retention of a sweep and that of the next run may choose the same backup.
   expect(await removeWithParts([id], site.context, { skipsInUse: true })).toMatchObject({ removed: [] });
+});
+
+it('reports no damage in a sweep whose own run is pruned during the verification', async () => {
+  const target = history();
+  const { context, site } = target;
+  for (const hour of [1, 2]) await target.run(hour);
+  const list = context.target.list.bind(context.target);
+  // The verification lists the damage markers after the manifests, and before it reads them.
+  vi.spyOn(context.target, 'list').mockImplementation(async function* (directory, prefix) {
+    if (directory === DAMAGED) {
+      vi.mocked(context.target.list).mockRestore();
+      await target.run(3);
+      await target.prune({ keep: 1 });
+    }
+    yield* list(directory, prefix);
+  });
+  const schedule = { scheduleId: 'all', runningSince: at(2) };
+  const call = { clusterId: 'c', schedule, node: { name: 'n1' }, target: { location: '/t' } };
+  const worker = { ...site.context, call, retentionFacts: async () => null } as unknown as WorkerContext;
+  const result = await maintain({ share: { from: 0, to: 1 }, isFull: false, keepsInterrupted: true }, worker);
+  expect([await target.runs(), result.errors, result.verification?.damagedBackups]).toEqual([[3], [], 0]);
 });

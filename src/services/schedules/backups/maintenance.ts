@@ -9,6 +9,7 @@ import { readIfIntact } from '../../../backup/site/catalog.ts';
 import { findNeededBackups } from '../../../backup/site/kept-runs.ts';
 import { expiredCatalogs, removeWithParts } from '../../../backup/site/retention.ts';
 import { runsOf } from '../../../backup/site/runs.ts';
+import { MANIFESTS } from '../../../backup/target/format.ts';
 import { summarizeDamage } from '../../../backup/verify/findings.ts';
 import { verifyBackups } from '../../../backup/verify/verify.ts';
 import { ArchipelagoError, forEachBounded, plural } from '../../../base/index.ts';
@@ -128,7 +129,9 @@ async function hasDamagedPart(ofRun: readonly Header[], damagedIds: ReadonlySet<
   const newest = runsOf(ofRun)[0]?.catalogs.at(-1);
   if (newest === undefined || damagedIds.size === 0) return false;
   const catalog = await readIfIntact(newest.id, context);
-  return !catalog || [...catalog.snapshotParts, ...(catalog.objects?.parts ?? [])].some((id) => damagedIds.has(id));
+  // Later runs may have pruned this one during its verification.
+  if (catalog === null) return (await context.target.stat(`${MANIFESTS}/${newest.id}`)) !== null;
+  return [...catalog.snapshotParts, ...(catalog.objects?.parts ?? [])].some((id) => damagedIds.has(id));
 }
 
 /** Such a run is no success, because restores keep using older backups. A repeat would not help. */
