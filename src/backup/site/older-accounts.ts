@@ -22,7 +22,7 @@ export interface OlderAccountOptions {
   readonly dryRun: boolean;
 }
 
-/** Returns null for a node of version 0.6.0. It must precede the restore, which overwrites the record of the last one. */
+/** Returns null for a node of version 0.6.0. It must precede the restore, which overwrites the last record. */
 export function readCopies({ client, signal }: ClusterContext): Promise<SiteCopies | null> {
   return client.request('describeCopies', {}, { signal }).catch((error: unknown) => {
     if (hasCode(error, 'not-found', 'unsupported-version')) return null;

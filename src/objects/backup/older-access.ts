@@ -55,7 +55,7 @@ export async function updateOlderHeaders(
   );
 }
 
-/** `policy` is what may return of that of the backup. Other rules are only removed, because they would not be paused. */
+/** `policy` is what may return of the backup's. Lifecycle rules are only removed: new ones would not be paused. */
 export async function updateOlderConfigurations(
   context: RestoreContext,
   row: BucketRow,
