@@ -2,6 +2,7 @@
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/jobs/job.ts';
 import type { Cleanup } from '../../../api/standby-cleanup.ts';
+import { handleOf } from '../../../backup/volumes/labels.ts';
 import { ArchipelagoError, requireFeature } from '../../../base/index.ts';
 import type { ClusterAccess } from '../../../cluster/cluster-access.ts';
 import type { AccountOptions } from '../../accounts/handlers.ts';
@@ -71,12 +72,19 @@ function targetChecks({ registry }: ClusterAccess, options: Options, sourceId: s
       ? options.backupProcesses.run(name, { target } as never, { signal }).catch(() => null)
       : Promise.resolve(null);
   let backups: Promise<Set<string> | null> | undefined;
+  /** `key` is the id of a backup, or the handle of its volume. */
+  const has = async (key: string) => {
+    backups ??= list('list').then(
+      (listing) =>
+        listing &&
+        new Set(listing.backups.flatMap(({ id, clusterId, volumeId }) => [id, handleOf(clusterId, volumeId)])),
+    );
+    return (await backups)?.has(key) ?? null;
+  };
   let runs: ReturnType<typeof list<'listRuns'>> | undefined;
   return {
-    async hasBackup(id: string) {
-      backups ??= list('list').then((listing) => listing && new Set(listing.backups.map((backup) => backup.id)));
-      return (await backups)?.has(id) ?? null;
-    },
+    hasBackup: has,
+    hasBackupOf: ({ clusterId, id }: { clusterId: string; id: string }) => has(handleOf(clusterId, id)),
     async findMissingBackup(withSecrets: boolean) {
       runs ??= list('listRuns');
       const listing = await runs;

@@ -55,7 +55,8 @@ export async function findCandidates(registry: Registry, clusterId: string): Pro
     if (REPLACED_LABEL in labels && !(volume && REPLACED_LABEL in volume.labels)) return 'replaced';
     if (volume !== null) return null;
     if (continued.has(id)) return 'superseded';
-    if (kind === 'volume' && labels[DRILL_LABEL] === 'true') return 'drill';
+    // A drill's clone that went into service keeps the label through backups, but its first map is then its own data.
+    if (kind === 'volume' && labels[DRILL_LABEL] === 'true' && restoredFrom === undefined) return 'drill';
     return followed !== null && restoredFrom?.clusterId === followed ? 'restored' : null;
   };
   const candidates: Candidate[] = [];

@@ -22,6 +22,7 @@ export interface VolumeCleanupOptions {
   readonly retentionMs: number;
   /** Null if the target cannot be read. */
   hasBackup(id: string): Promise<boolean | null>;
+  hasBackupOf(volume: { readonly clusterId: string; readonly id: string }): Promise<boolean | null>;
   /** Throws if the job was cancelled. */
   onChecked(): void;
 }
@@ -88,6 +89,8 @@ export class VolumeCleanup {
   /** Returns the reason if there is none. */
   private async findWitness({ record, origin, witnesses }: Candidate, root: PageRef | null): Promise<Witness | string> {
     const equal = witnesses.filter((each) => samePage(each.root, root) && each.sizeBytes === record.sizeBytes);
+    const lastCopy = origin === 'restored' && root !== null && equal.length > 0 && (await this.findLastCopy(record));
+    if (lastCopy) return lastCopy;
     for (const witness of equal) if (!witness.backup || (await this.options.hasBackup(witness.backup))) return witness;
     if (root === null) return { root, sizeBytes: record.sizeBytes, lastSnapshotId: 0 };
     if (equal.length > 0) return `it may have writes that only backup ${equal[0]!.backup} had, and that was not found`;
@@ -95,6 +98,15 @@ export class VolumeCleanup {
     if (witnesses.some(({ lastSnapshotId }) => lastSnapshotId > 0))
       return 'it has diverged writes that no backup holds';
     return origin === 'drill' ? 'it was written in the drill' : 'it was written since its restore';
+  }
+
+  /** An unwritten volume is a leftover only while its source exists. Returns why that is in doubt, or null. */
+  private async findLastCopy({ restoredFrom, restoredState }: VolumeRecord): Promise<string | null> {
+    // With a successor, its origin would be `superseded`.
+    if (restoredState?.isPromoted)
+      return 'it was promoted here, and the followed schedule has no successor of it, so it may be the last copy';
+    if (await this.options.hasBackupOf(restoredFrom!)) return null;
+    return 'no backup of its source was found in the target, so it may be the last copy';
   }
 
   private async assessSnapshot(candidate: Candidate): Promise<void> {
