@@ -69,7 +69,8 @@ function targetChecks({ registry }: ClusterAccess, options: Options, sourceId: s
   const target = registry.standby?.target ?? [...registry.schedules.values()].find((each) => each.target)?.target;
   const list = <Name extends 'list' | 'listRuns'>(name: Name) =>
     target
-      ? options.backupProcesses.run(name, { target } as never, { signal }).catch(() => null)
+      ? // Whatever depends on an unreadable target is spared, with that reason.
+        options.backupProcesses.run(name, { target } as never, { signal }).catch(() => null)
       : Promise.resolve(null);
   let backups: Promise<Set<string> | null> | undefined;
   /** `key` is the id of a backup, or the handle of its volume. */
