@@ -11,6 +11,7 @@ import {
   forEachBounded,
   GANETI_LABEL,
   supports,
+  withSuffix,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, type ReplicaRecord, refuseDoubtful, replicasOf, type Standby } from '../../registry/index.ts';
@@ -67,9 +68,9 @@ export async function promote(
     ? before
     : await cluster.propose({ type: 'beginPromotion', standbyId, promotedAt: cluster.now() });
   await cluster.barrier();
-  const records = [
+  const { records, nameWarnings } = withUniqueNames([
     ...new Map(replicasOf(registry.replicas(), standby).map((each) => [each.replica.volumeId, each])).values(),
-  ];
+  ]);
   const promoter = new Promoter(cluster, options, standby, request);
   const progress = { done: 0, total: records.length, unit: 'volumes' };
   job.progress = progress;
@@ -95,6 +96,7 @@ export async function promote(
   const warnings = [
     ...lagWarnings,
     ...runWarnings(standby, request),
+    ...nameWarnings,
     ...omissionWarnings(standby, omittedVolumes, request.run !== undefined),
     ...superseded.flatMap((each) => strayWarnings(registry, each, knownIds)),
   ];
@@ -110,6 +112,25 @@ export async function promote(
     warnings,
     ...report,
   };
+}
+
+/**
+ * While a group is behind, a removed or renamed volume may still have a replica under a name that the source has used
+ * again. The newest backup gets the name, and the claim or instance that goes with it.
+ */
+function withUniqueNames(all: readonly ReplicaRecord[]) {
+  const byAge = all.toSorted((a, b) => a.replica.snapshotId - b.replica.snapshotId);
+  const holders = new Map(byAge.map((record) => [record.replica.settings.name, record]));
+  const nameWarnings: string[] = [];
+  const records = all.map((record): ReplicaRecord => {
+    const { settings, volumeId } = record.replica;
+    if (holders.get(settings.name) === record) return record;
+    const name = withSuffix(settings.name, `-earlier-${volumeId}`);
+    const labels = filterLabels(settings.labels, (key) => !isBinding(key));
+    nameWarnings.push(`the source has used the name '${settings.name}' again, so its earlier volume becomes '${name}'`);
+    return { ...record, replica: { ...record.replica, settings: { ...settings, name, labels } } };
+  });
+  return { records, nameWarnings };
 }
 
 function refuseLoss({ applied, promotion }: Standby, { acceptLoss }: Request, replicas: number): void {

@@ -5,12 +5,14 @@ import type { RunComparison } from '../../../src/backup/site/run-comparison.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { TestClock } from '../../objects/support.ts';
 import { following } from '../../registry/standby/following.ts';
-import { STANDBY_ID as standbyId } from '../../registry/standby/support.ts';
+import { replicaOf, STANDBY_ID as standbyId } from '../../registry/standby/support.ts';
 
 const [OLDER, NEWER] = ['a'.repeat(16), 'b'.repeat(16)];
 
-function standbyAt(run: string | null, { lagMs = 0, comparison = { state: 'newer' } as RunComparison } = {}) {
-  const { harness } = following();
+function standbyAt(
+  run: string | null,
+  { lagMs = 0, comparison = { state: 'newer' } as RunComparison, harness = following().harness } = {},
+) {
   const clock = new TestClock();
   const startedAt = new Date(clock.wallMs() - lagMs).toISOString();
   const applied = run === null ? null : { run, startedAt, appliedAt: startedAt, allowedLagMs: 60_000 };
@@ -61,4 +63,19 @@ it('needs consent without any applied run, and then warns', async () => {
   expect(await preview(null, { acceptLoss: true })).toMatchObject({
     warnings: [expect.stringContaining('volumes may be missing')],
   });
+});
+
+it('gives a name that the source has used again to the newer volume', async () => {
+  const { harness, stage, publish } = following();
+  const id = stage('new', 2);
+  const replica = { ...replicaOf('data', 2), volumeId: 'new' };
+  harness.do({ type: 'recordReplica', standbyId, id, replica });
+  harness.do(publish([id], []));
+  const { volumes, warnings } = await preview(NEWER, {}, { harness });
+  expect(volumes.map(({ name, oldId }) => [name, oldId])).toEqual([
+    ['data', 'new'],
+    ['data-earlier-data', 'data'],
+    ['log', 'log'],
+  ]);
+  expect(warnings).toEqual([expect.stringContaining("becomes 'data-earlier-data'")]);
 });
