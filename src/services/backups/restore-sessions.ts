@@ -13,6 +13,7 @@ import {
   type StagingSource,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { changeVolume } from '../volumes/changing.ts';
 import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
 import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';
@@ -66,7 +67,7 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
       const uri = supports(registry.level, 'volumeIds') ? unixNbdUri(options.config.nbd.socket, `id:${id}`) : value.uri;
       return { value: { uri, ...(supports(registry.level, 'siteBackups') && { id }) }, job };
     },
-    publishRestore: ({ body }) => publish(cluster, imports, body),
+    publishRestore: ({ body }) => publish(cluster, imports, body, options.config.clusterId),
     async mergeRestore({ id, body: { blocks } }, { signal }) {
       const record = await cluster.find(`id:${id}`);
       requireFeature(registry.level, 'replicaMerges', 'merging a hidden volume');
@@ -107,13 +108,19 @@ async function resolveSource(
   return { generation: disk.generation, root: disk.root, sizeBytes: volumeBytesOf(disk), blockSizeBytes: blockSize };
 }
 
-async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'publishRestore'>['body']) {
+async function publish(
+  cluster: ClusterAccess,
+  imports: Imports,
+  body: Input<'publishRestore'>['body'],
+  clusterId: string,
+) {
   await cluster.barrier();
   for (const member of body.members) await continueLineage(cluster, member);
   const all = await Promise.all(
     body.members.map(async ({ id: text, hasLoss, snapshotAt, lineage: _, predecessors: __, ...member }) => {
       const id = Number(text) as VolumeId;
-      const restoredState = member.restoredFrom && snapshotAt && (await readRestoredState(cluster, id, snapshotAt));
+      const isForeign = member.restoredFrom && member.restoredFrom.clusterId !== clusterId;
+      const restoredState = isForeign && snapshotAt && (await takeRestoredState(cluster, id, snapshotAt));
       return { ...member, id, lostAt: hasLoss ? cluster.now() : null, ...(restoredState && { restoredState }) };
     }),
   );
@@ -129,11 +136,23 @@ async function publish(cluster: ClusterAccess, imports: Imports, body: Input<'pu
   return Promise.all(records.map((record) => viewVolume(cluster, record)));
 }
 
-/** The client has disconnected, and no other one finds the hidden volume. Returns null for a snapshot. */
-async function readRestoredState(cluster: ClusterAccess, id: VolumeId, snapshotAt: string) {
+/**
+ * Returns the map with which a copy of another cluster's volume appears, or null if that is unknown. The client has
+ * disconnected, and no other one finds the hidden volume. An overwrite in place would leave the root as it is, so the
+ * state comes from a snapshot, after which each write changes the map.
+ */
+async function takeRestoredState(cluster: ClusterAccess, id: VolumeId, snapshotAt: string) {
   const record = cluster.registry.byId(id);
   if (record?.kind !== 'volume' || record.importer === null) return null;
   if (!supports(cluster.registry.level, 'restoredCopies')) return null;
-  const root = await cluster.atNode(record.importer, 'root', { id });
-  return { snapshotAt, root, sizeBytes: record.sizeBytes, isPromoted: false };
+  const request = { name: `archipelago-restore-${randomBytes(8).toString('hex')}`, volumeName: record.name };
+  const taking = changeVolume(cluster, { volume: `id:${id}`, first: record }, (change) =>
+    change.send('snapshot', request),
+  );
+  const snapshot = await taking.catch((error: unknown) => {
+    // A restore that has just fitted into the store must succeed. Without a state, the volume counts as written.
+    if (error instanceof ArchipelagoError && error.code === 'no-space') return null;
+    throw error;
+  });
+  return snapshot && { snapshotAt, root: snapshot.root, sizeBytes: snapshot.sizeBytes, isPromoted: false };
 }

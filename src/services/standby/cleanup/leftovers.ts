@@ -2,7 +2,8 @@
  * Finds the volumes and snapshots that switches have left, from the registry alone.
  *
  * A **witness** is a map whose data is also elsewhere: that of a restore or a clone when it appeared, or that of a last
- * backup. A map is never changed in place once it has a root, so a volume with the root of a witness has its data.
+ * backup. Each is the map of a snapshot, whose blocks no write changes in place. A volume with the root of a witness
+ * therefore has its data.
  */
 import type { Leftover } from '../../../api/standby-cleanup.ts';
 import { BACKUP_BASE_LABEL, CLAIM_LABEL, type PageRef, REPLACED_LABEL } from '../../../base/index.ts';
