@@ -7,19 +7,24 @@ import { RESERVE } from '../../../src/blocker/file/layout.ts';
 import { sharedCeph } from './ceph.ts';
 import { atTestEnd, run } from './processes.ts';
 
-/** Prints the total size of the objects in a namespace. */
-export const RADOS_BYTES = `
+/** Prints the sum of a Python expression over the objects in a namespace. */
+const sumOverObjects = (expression: string) => `
 import rados, sys
 conf, user, namespace, *pools = sys.argv[1:]
+data_bytes = lambda data: 4096 * sum(any(data[at:at + 4096]) for at in range(0, len(data), 4096))
 total = 0
 with rados.Rados(conffile=conf, rados_id=user) as cluster:
     for pool in pools:
         with cluster.open_ioctx(pool) as io:
             io.set_namespace(namespace)
             for each in io.list_objects():
-                try: total += each.stat()[0]
+                try: total += ${expression}
                 except rados.ObjectNotFound: pass
 print(total)`;
+
+export const RADOS_BYTES = sumOverObjects('each.stat()[0]');
+/** Counts only the pages with data, because the size of a sparse object includes its holes. */
+export const RADOS_DATA_BYTES = sumOverObjects('data_bytes(each.read(each.stat()[0] or 1))');
 
 export interface MeasuredCluster {
   readonly cluster: Cluster;
@@ -27,7 +32,7 @@ export interface MeasuredCluster {
 }
 
 /** The cluster ends with the test. */
-export async function startMeasuredCluster(store: 'file' | 'rados'): Promise<MeasuredCluster> {
+export async function startMeasuredCluster(store: 'file' | 'rados', script = RADOS_BYTES): Promise<MeasuredCluster> {
   if (store === 'file') {
     const cluster = await prepareCluster(atTestEnd);
     await cluster.up('--store', store);
@@ -48,5 +53,5 @@ export async function startMeasuredCluster(store: 'file' | 'rados'): Promise<Mea
     namespace,
   );
   const place = [confFile, user, namespace, mapsPool, blocksPool];
-  return { cluster, storeBytes: async () => Number(await run('/usr/bin/python3', ['-c', RADOS_BYTES, ...place])) };
+  return { cluster, storeBytes: async () => Number(await run('/usr/bin/python3', ['-c', script, ...place])) };
 }
