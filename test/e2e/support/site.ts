@@ -2,6 +2,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SiteBackup, SiteRestore } from '../../../src/api/backups/site.ts';
+import { loadConfig } from '../../../src/daemon/config.ts';
+import { nodePaths } from '../../../src/daemon/layout.ts';
 import { temporaryDirectory } from '../../backup/support.ts';
 import { backupsAt } from './backups.ts';
 import { startCluster } from './cluster.ts';
@@ -27,7 +29,9 @@ export async function startSite({ target, keyFile }: SiteTarget) {
   const key = keyFile === undefined ? [] : ['--key-file', keyFile];
   const from = ['--from', target, ...key];
   const connect = async (user: CreatedUser) => {
-    const { sdk } = await s3Clients(cluster, user);
+    // The user may come from another site.
+    const { host, port } = loadConfig(nodePaths(cluster.directory, 'n1').config).objects!;
+    const { sdk } = await s3Clients(cluster, { ...user, authUrl: `http://${host}:${port}/auth/v1.0` });
     const read = async (Bucket: string, Key: string) =>
       (await sdk.getObject({ Bucket, Key })).Body!.transformToString();
     return { user, sdk, read };

@@ -43,6 +43,7 @@ const MAINTENANCE = {
   check: {},
   groupStep: { group: 'ended', step: 'fence' },
   checkpointForGc: { timeoutMs: 1000 },
+  mergeBlocks: { blocks: [0] },
   sealLogs: { seals: [{ log: DISK, below: 2 }] },
 };
 
