@@ -102,6 +102,7 @@ export {
   volumeNameProblem,
   zoneProblem,
 } from './names.ts';
+export { type ComparedVersion, FIRST_VERSION_NUMBER, toComparedVersion } from './object-versions.ts';
 export { permissionHint } from './permissions.ts';
 export {
   type DirectoryIdentity,

@@ -25,7 +25,6 @@ export {
   type PresentName,
   removeCopy,
   scanNames,
-  summarizeVersion,
   type VersionSummary,
 } from './backup/copies.ts';
 export type { CopyOptions } from './backup/restore-context.ts';

@@ -74,6 +74,7 @@ export {
 } from './schedules/records.ts';
 export { checkNewSchedule, snapshotOfRun, snapshotsOfSchedule } from './schedules/schedules.ts';
 export { withSettings } from './schedules/settings.ts';
+export { MAX_LINEAGE, MAX_PREDECESSORS } from './standby/lineage.ts';
 export type { AppliedRun, Backlog, LateGroup, Standby } from './standby/records.ts';
 export { currentReplicas, partialsOf, type ReplicaRecord, replicasOf } from './standby/replicas.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
@@ -96,6 +97,5 @@ export type { GroupPoint } from './volumes/group-snapshots.ts';
 export type { IdLookup } from './volumes/indexes.ts';
 export type { IoLimits } from './volumes/io-limits.ts';
 export { labelsFit } from './volumes/labels.ts';
-export { MAX_LINEAGE, MAX_PREDECESSORS } from './volumes/lineage.ts';
 export { isReplaced } from './volumes/replaced.ts';
 export { isTrashed, type TrashedRecord } from './volumes/trash-records.ts';

@@ -107,7 +107,7 @@ export type NamedWriter = Frozen<z.output<typeof namedWriter>>;
 
 const restoredFrom = z.strictObject({ clusterId: z.string(), id: z.string(), backup: z.string() });
 
-/** See `volumes/lineage.ts`. */
+/** See `standby/lineage.ts`. */
 export const lineage = z.strictObject({
   /** The volume and its ancestors, nearest first, each as the cluster and id that it had first. May be empty. */
   handles: z.array(z.string()),

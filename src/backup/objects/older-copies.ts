@@ -5,7 +5,8 @@
  * version. Its rows do not reach the node, which could count them as present, until it has been removed. No other
  * object is ever removed.
  */
-import { type PresentName, summarizeVersion, type VersionSummary } from '../../objects/index.ts';
+import { type ComparedVersion, toComparedVersion } from '../../base/index.ts';
+import type { PresentName, VersionSummary } from '../../objects/index.ts';
 import { ProblemList } from './problems.ts';
 import type { ObjectRestoreRequest } from './requests.ts';
 import { type Rows, type StoredRow, sortKeyOf } from './rows.ts';
@@ -71,7 +72,7 @@ export class OlderCopies {
   /** Returns whether the rows of this name may be restored. */
   private async admits(present: PresentName, rows: readonly StoredRow[]): Promise<boolean> {
     const { copies, backupAtMs = 0, dryRun } = this.request;
-    const backedUp = rows.flatMap((row) => (row.kind === 'version' ? summarizeVersion(row.settings) : []));
+    const backedUp = rows.flatMap((row) => (row.kind === 'version' ? toComparedVersion(row.settings) : []));
     const isNewer = present.versions.some(({ isMarker, modifiedAtMs }) => !isMarker && modifiedAtMs >= backupAtMs);
     if (isNewer || rows.some(({ kind }) => kind === 'gap') || !differs(present.versions, backedUp)) return true;
     if (!present.isCopy) {
@@ -94,7 +95,7 @@ export class OlderCopies {
   }
 
   /** The node itself reports other content. */
-  private noteWritten(present: PresentName, [latest]: readonly VersionSummary[]): void {
+  private noteWritten(present: PresentName, [latest]: readonly ComparedVersion[]): void {
     const [current] = present.versions;
     if (!this.request.copies!.outdatedAccounts.includes(present.account) || current?.isMarker !== false) return;
     const cause = 'it was written in this cluster or restored by version 0.6.0, and stays';
@@ -105,7 +106,7 @@ export class OlderCopies {
 }
 
 /** A delete marker of this cluster, and an old version that only the backup has, are no difference. */
-function differs(present: readonly VersionSummary[], backedUp: readonly VersionSummary[]): boolean {
+function differs(present: readonly VersionSummary[], backedUp: readonly ComparedVersion[]): boolean {
   const byFingerprint = new Map(backedUp.map((version) => [version.fingerprint, version]));
   const withData = present.filter(({ isMarker }) => !isMarker);
   const isOutdated = ({ fingerprint, isPublic }: VersionSummary) => {
@@ -113,7 +114,7 @@ function differs(present: readonly VersionSummary[], backedUp: readonly VersionS
     return counterpart === undefined || (isPublic && !counterpart.isPublic);
   };
   const known = new Set(present.map(({ fingerprint }) => fingerprint));
-  const isAdded = ({ number, fingerprint }: VersionSummary) =>
+  const isAdded = ({ number, fingerprint }: ComparedVersion) =>
     number > (withData[0]?.number ?? 0) && !known.has(fingerprint);
   return withData.some(isOutdated) || backedUp.some(isAdded);
 }

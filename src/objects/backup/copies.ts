@@ -4,13 +4,14 @@
  * breaks the digest, so no write has to clear a mark. Whatever fails that test counts as written in this cluster.
  */
 import { hash } from 'node:crypto';
+import { type ComparedVersion, toComparedVersion } from '../../base/index.ts';
 import type { IndexCaller } from '../calls.ts';
 import { containerOf } from '../codec.ts';
 import { exactTime } from '../core/conditions.ts';
 import { containersOf, type ObjectKey, placeOf } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
-import { idOf, numberOf, type VersionId } from '../core/versions.ts';
+import { idOf, type VersionId } from '../core/versions.ts';
 import { newUploadId } from '../data/upload-ids.ts';
 import type { BucketIdentity } from './calls.ts';
 import { entriesBelow } from './entries.ts';
@@ -19,12 +20,9 @@ import { type ScannedVersion, scanVersions } from './version-scan.ts';
 
 type Settings = VersionRow['settings'];
 
-export interface VersionSummary extends Pick<Settings, 'etag' | 'size' | 'modifiedAtMs'> {
+export interface VersionSummary extends ComparedVersion, Pick<Settings, 'size' | 'modifiedAtMs'> {
   readonly id: VersionId;
-  readonly number: number;
-  readonly fingerprint: string;
   readonly isMarker: boolean;
-  readonly isPublic: boolean;
   readonly isManifest: boolean;
 }
 
@@ -37,31 +35,20 @@ export interface PresentName extends ObjectKey {
   readonly versions: readonly VersionSummary[];
 }
 
-const digestOf = (value: unknown, length: number) =>
-  hash('sha256', JSON.stringify(value), 'base64url').slice(0, length);
-
-/** It omits the writer and the public ACL, which a restore may withhold. */
-function fingerprintOf(settings: Settings): string {
-  const { etag, size, contentType, headers, modifiedAtMs, deleteAt, attributes = {} } = settings;
-  const { tags = [], retention, hasLegalHold } = attributes;
-  const content = [numberOf(settings), etag, size, contentType, modifiedAtMs, deleteAt];
-  const lock = [retention?.mode, retention?.untilMs, hasLegalHold];
-  return digestOf([content, Object.entries(headers).sort(), tags.map(({ key, value }) => [key, value]), lock], 16);
+function markOf(clusterId: string, { account, container, name }: ObjectKey, settings: Settings): string {
+  const fields = [clusterId, account, container, name, toComparedVersion(settings).fingerprint];
+  return `.${hash('sha256', JSON.stringify(fields), 'base64url').slice(0, 12)}`;
 }
-
-const markOf = (clusterId: string, { account, container, name }: ObjectKey, settings: Settings) =>
-  `.${digestOf([clusterId, account, container, name, fingerprintOf(settings)], 12)}`;
 
 /** `clusterId` is that of the backup. Without one, the version is no copy. */
 export function restoredUploadId(clusterId: string | undefined, key: ObjectKey, settings: Settings): string {
   return newUploadId() + (clusterId === undefined ? '' : markOf(clusterId, key, settings));
 }
 
-export function summarizeVersion(settings: Settings): VersionSummary {
-  const { etag, size, modifiedAtMs, isMarker = false, attributes } = settings;
-  const identity = { id: idOf(settings), number: numberOf(settings), fingerprint: fingerprintOf(settings) };
-  const flags = { isMarker, isPublic: attributes?.isPublic === true, isManifest: isManifest(settings) };
-  return { ...identity, ...flags, etag, size, modifiedAtMs };
+function summarizeVersion(settings: Settings): VersionSummary {
+  const { size, modifiedAtMs, isMarker = false } = settings;
+  const compared = toComparedVersion(settings);
+  return { ...compared, id: idOf(settings), isMarker, isManifest: isManifest(settings), size, modifiedAtMs };
 }
 
 export async function* bucketsOf(index: IndexCaller, account: string): AsyncGenerator<BucketIdentity> {

@@ -24,8 +24,8 @@ import { applySettings, checkSettings, publication } from '../recovery/restores.
 import { openPromotionsOf } from '../schedules/promotions.ts';
 import type { State } from '../state.ts';
 import { checkVolumeLabels } from '../volumes/labels.ts';
-import { promotedLineage } from '../volumes/lineage.ts';
 import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
+import { promotedLineage } from './lineage.ts';
 import { appliedRun, backlog, type Standby, standbyDefinition, standbyRecord } from './records.ts';
 import { currentReplicas, partialsOf, type ReplicaRecord, replicaName, replicasOf } from './replicas.ts';
 

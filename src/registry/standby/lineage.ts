@@ -7,8 +7,8 @@ import { FEATURES, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { type Lineage, lineage, volumeId } from '../records.ts';
-import type { ReplicaRecord } from '../standby/replicas.ts';
 import type { State } from '../state.ts';
+import type { ReplicaRecord } from './replicas.ts';
 
 export const MAX_LINEAGE = 16;
 export const MAX_PREDECESSORS = 8;
