@@ -139,6 +139,9 @@ daemonTest('a second takeover has the newer data, and the clean-up spares what w
   });
   expect(await (await b.connect(bert.user)).read('bert-files', 'own')).toBe('of b');
   await expect((await b.connect(bert.user)).read('bert-files', 'note')).rejects.toThrow('does not exist');
-  expect(statesOf(await b.restore('--account', 'anna', '--with-access'))).toMatchObject({ 'anna:carl': 'restored' });
+  const { clusterId } = await a.api('identity');
+  expect(statesOf(await b.restore('--account', 'anna', '--with-access', '--cluster', clusterId))).toMatchObject({
+    'anna:carl': 'restored',
+  });
   expect(await (await b.connect(carl as never)).read('anna-files', 'new')).toBe('new');
 });

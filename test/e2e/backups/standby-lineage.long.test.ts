@@ -37,8 +37,8 @@ async function addClone(site: Site, name: string): Promise<void> {
   await site.write(name, 0, PAGE_BYTES);
 }
 
-async function promote(site: Site): Promise<void> {
-  expect(await site.api('syncStandby')).toMatchObject({ problem: null });
+async function promote(site: Site, problem: object | null = null): Promise<void> {
+  expect(await site.api('syncStandby')).toMatchObject({ problem });
   expect(await site.api('promoteStandby', { body: {} })).toMatchObject({ ok: true });
   await expect.poll(() => site.api('standbyStatus'), SOON).toMatchObject({ promotion: { recorded: true } });
 }
@@ -55,11 +55,12 @@ daemonTest('clones share their data at a second standby, in a site restore and a
   await mirror(a.cluster, target.target);
   await Promise.all([b, c].map(({ cluster }) => follow(cluster, target.target)));
   await promote(b);
+  await mirror(b.cluster, target.target);
   await b.restore('--all');
   names.push('vm4');
   await addClone(b, 'vm4');
   await b.write('vm1', MIB, PAGE_BYTES);
-  await mirror(b.cluster, target.target);
+  await runMirror(b.cluster);
   const { clusterId } = await b.api('identity');
 
   await c.api('stopStandby', { query: { removeReplicas: false } });
@@ -76,7 +77,7 @@ daemonTest('clones share their data at a second standby, in a site restore and a
   expect(await storedMib(d)).toBeLessThan(1.5 * DATA_MIB);
 
   await a.api('followStandby', { body: { target: target.target, schedule: MIRROR, cluster: clusterId } });
-  await promote(a);
+  await promote(a, { message: expect.stringContaining('has promoted its standby') });
   expect(await hashes(a)).toEqual(await hashes(b));
   expect(await storedMib(a)).toBeLessThan(1.5 * DATA_MIB);
 });

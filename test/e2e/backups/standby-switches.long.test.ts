@@ -185,7 +185,7 @@ it('keeps the data and the space through five switches', { timeout: 45 * 60_000 
   await sync();
   for (let count = 0; count < AGING_RUNS; count++) await work().then(() => runSchedule('mirror'));
 
-  const figures = [];
+  const figures: Record<string, number>[] = [];
   for (const [place, kind] of SWITCHES.entries()) {
     if (kind.includes('kill')) await killWhileApplying();
     await (kind === 'disaster' ? loseSite() : switchAsPlanned());
@@ -211,10 +211,10 @@ it('keeps the data and the space through five switches', { timeout: 45 * 60_000 
       atPrimary: await countRecords(primary),
       atStandby: await countRecords(standby),
     };
-    figures.push({ kind, ...stores, target: allocatedBytes(target), ...counts });
+    figures.push({ switches: place + 1, ...stores, target: allocatedBytes(target), ...counts });
   }
   await stopGuests();
   console.table(figures);
   for (const place of ['primary', 'standby', 'target', 'backups', 'atPrimary', 'atStandby'] as const)
-    expect(figures.at(-1)![place] / figures[0]![place], place).toBeLessThanOrEqual(1.2);
+    expect(figures.at(-1)![place]! / figures[0]![place]!, place).toBeLessThanOrEqual(1.2);
 });
