@@ -6,7 +6,7 @@
  */
 import type { Predecessor, VolumeSettings } from '../../api/volumes/descriptions.ts';
 import type { Header } from '../manifest.ts';
-import { handleOf } from '../volumes/labels.ts';
+import { handleOf } from '../handles.ts';
 
 type Origins = Pick<VolumeSettings, 'restoredFrom' | 'predecessors'>;
 export type LinkedBackup = Pick<Header, 'id' | 'clusterId' | 'volumeId' | 'snapshotId'> & {

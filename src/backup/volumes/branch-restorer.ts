@@ -8,7 +8,7 @@ import { awaitCleanup } from '../session.ts';
 import { hasCode } from '../target/errors.ts';
 import { randomId } from '../target/format.ts';
 import { type HiddenVolume, type KnownContent, withHiddenVolume } from './hidden-volume.ts';
-import { handleOf } from './labels.ts';
+import { handleOf } from '../handles.ts';
 import { type Branch, firstOf, itemsOf } from './lineage.ts';
 import { isPending, markFailed, type PlannedItem, type RestorePlan } from './plan.ts';
 import { requireManifest, sampleOf } from './reading.ts';

@@ -2,13 +2,7 @@
 import { labelPolicy } from '../../base/index.ts';
 
 type Labels = Record<string, string>;
-
-/** Identifies a volume among all clusters. The CSI driver's handles have this form. */
-export const handleOf = (clusterId: string, id: string) => `${clusterId}-${id}`;
-
-/** Qualifies the entries of a lineage that are ids in this cluster. */
-export const toHandles = (clusterId: string, lineage: readonly string[]) =>
-  lineage.map((entry) => (/^\d+$/.test(entry) ? handleOf(clusterId, entry) : entry));
+import { handleOf } from '../handles.ts';
 
 export const filterLabels = (labels: Labels, keeps: (key: string) => boolean): Labels =>
   Object.fromEntries(Object.entries(labels).filter(([key]) => keeps(key)));

@@ -3,7 +3,7 @@
  * ancestors that were removed or are not restored, because their descendants shared blocks through them.
  * Promoted volumes hang below the ancestors that they had at the other site.
  */
-import { handleOf, toHandles } from './labels.ts';
+import { handleOf, toHandles } from '../handles.ts';
 import { isPending, type PlannedItem } from './plan.ts';
 
 /** The work on one volume: it passes through the contents of its snapshots, and ends with its own. */

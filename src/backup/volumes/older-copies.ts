@@ -9,7 +9,7 @@ import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
 import { contentDigestOf, type Header, readStoredManifest, type StoredManifest } from '../manifest.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
 import type { RestoreItem } from './items.ts';
-import { handleOf } from './labels.ts';
+import { handleOf } from '../handles.ts';
 
 export interface OlderCopyPolicy {
   /** `replace` sets them aside, and `keep` reports them as present with their own time. Default: a conflict. */

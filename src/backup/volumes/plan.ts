@@ -8,7 +8,8 @@ import { damageWarnings } from '../source-damage.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import type { RestoreItem } from './items.ts';
-import { filterLabels, handleOf, isBinding, restorableLabels } from './labels.ts';
+import { handleOf } from '../handles.ts';
+import { filterLabels, isBinding, restorableLabels } from './labels.ts';
 import {
   asideNameOf,
   type CopyAge,

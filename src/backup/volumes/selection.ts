@@ -9,7 +9,7 @@ import { isBackupOf, predecessorsOf } from '../history/succession.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findCurrentHistory } from './current-history.ts';
-import { handleOf } from './labels.ts';
+import { handleOf } from '../handles.ts';
 
 export const LATEST = 'latest:';
 const MAX_NAMED = 5;

@@ -96,3 +96,14 @@ export function normalizeAcl(value: string, isForReading: boolean): string | nul
   }
   return entries.join(',');
 }
+
+/** Returns the kinds of access that a change of metadata reduces. */
+export function revokedByHeaders(before: Headers, after: Headers): AccessKind[] {
+  return Object.entries(before).flatMap(([name, value]) => {
+    const kind = accessKindOf(name);
+    if (kind === null || after[name] === value) return [];
+    const entries = after[name]?.split(',') ?? [];
+    const mayOnlyAdd = kind !== 'urlKey' && !entries.some((entry) => entry.startsWith('.r:-'));
+    return mayOnlyAdd && value.split(',').every((entry) => entries.includes(entry)) ? [] : kind;
+  });
+}

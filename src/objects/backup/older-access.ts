@@ -2,11 +2,10 @@
  * An account that was restored from an earlier backup may have grants that the source has revoked since. They cannot be
  * distinguished from those that were given here, so all that the newer backup lacks are conflicts, or are revoked.
  */
-import { accessKindOf } from '../auth/acl.ts';
+import { accessKindOf, revokedByHeaders } from '../auth/acl.ts';
 import { revisionOf } from '../buckets/records.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { AccessKind, ContainerRecord, Headers } from '../core/records.ts';
-import { revokedByHeaders } from '../index/revocations.ts';
 import { formatGrants, type Grant, NO_GRANT } from '../sharing/grants.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { ACCESS_NOUNS } from './access.ts';

@@ -1,6 +1,7 @@
 /** The steps that change accounts and containers. */
 
 import { assert, type Clock } from '../../base/index.ts';
+import { revokedByHeaders } from '../auth/acl.ts';
 import type { Refused, Request } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
 import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
@@ -13,7 +14,7 @@ import { enforceLimit } from './account-counts.ts';
 import { claimBucket, claimName, isTaken, releaseBucket } from './buckets/bucket-steps.ts';
 import { UploadsRemain } from './multipart/upload-steps.ts';
 import { readAccount } from './replace-object.ts';
-import { revokedByHeaders, withRevocations, withRevocationsOf } from './revocations.ts';
+import { withRevocations, withRevocationsOf } from './revocations.ts';
 import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 import { inheritRetention } from './trash/steps.ts';

@@ -3,24 +3,12 @@
  * loss that it is meant to undo.
  */
 import { type Clock, supports } from '../../base/index.ts';
-import { accessKindOf } from '../auth/acl.ts';
 import { containerEntry, containerOf } from '../codec.ts';
 import { containerKey } from '../core/keys.ts';
-import type { AccessKind, Headers, Revocations } from '../core/records.ts';
+import type { AccessKind, Revocations } from '../core/records.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import type { ContainerName } from '../sharing/records.ts';
 import type { Step } from './step.ts';
-
-/** Returns the kinds of access that a change of metadata reduces. */
-export function revokedByHeaders(before: Headers, after: Headers): AccessKind[] {
-  return Object.entries(before).flatMap(([name, value]) => {
-    const kind = accessKindOf(name);
-    if (kind === null || after[name] === value) return [];
-    const entries = after[name]?.split(',') ?? [];
-    const mayOnlyAdd = kind !== 'urlKey' && !entries.some((entry) => entry.startsWith('.r:-'));
-    return mayOnlyAdd && value.split(',').every((entry) => entries.includes(entry)) ? [] : kind;
-  });
-}
 
 export function withRevocations<Stored extends Revocations>(
   step: Step,

@@ -1,7 +1,7 @@
 /** The ancestry of a record, under the identities that survive promotions and restores. */
 import { isDeepStrictEqual } from 'node:util';
 import type { Publication } from '../../api/backups/restore-sessions.ts';
-import { handleOf, toHandles } from '../../backup/volumes/labels.ts';
+import { handleOf, toHandles } from '../../backup/handles.ts';
 import { supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type Lineage, MAX_LINEAGE, MAX_PREDECESSORS, type Registry, type VolumeRecord } from '../../registry/index.ts';

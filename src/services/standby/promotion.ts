@@ -3,7 +3,8 @@
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import type { JobControl } from '../../api/jobs/job.ts';
 import type { Promotion } from '../../api/standby.ts';
-import { filterLabels, handleOf, isBinding, restorableLabels } from '../../backup/volumes/labels.ts';
+import { handleOf } from '../../backup/handles.ts';
+import { filterLabels, isBinding, restorableLabels } from '../../backup/volumes/labels.ts';
 import {
   ACCOUNT_LABEL,
   ArchipelagoError,

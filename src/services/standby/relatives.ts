@@ -1,5 +1,5 @@
 /** Finds what this cluster has of a followed volume: its earlier copies, and the relatives that share its data. */
-import { handleOf, toHandles } from '../../backup/volumes/labels.ts';
+import { handleOf, toHandles } from '../../backup/handles.ts';
 import { BACKUP_BASE_LABEL, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { visitInSlices } from '../../cluster/slices.ts';

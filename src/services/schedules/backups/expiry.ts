@@ -7,7 +7,7 @@ import {
   linkVolumes,
   volumeHandleOf,
 } from '../../../backup/history/succession.ts';
-import { handleOf } from '../../../backup/volumes/labels.ts';
+import { handleOf } from '../../../backup/handles.ts';
 import { DAY_MS } from '../../../base/index.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';

@@ -2,7 +2,7 @@
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/jobs/job.ts';
 import type { Cleanup } from '../../../api/standby-cleanup.ts';
-import { handleOf } from '../../../backup/volumes/labels.ts';
+import { handleOf } from '../../../backup/handles.ts';
 import { ArchipelagoError, requireFeature } from '../../../base/index.ts';
 import type { ClusterAccess } from '../../../cluster/cluster-access.ts';
 import type { AccountOptions } from '../../accounts/handlers.ts';

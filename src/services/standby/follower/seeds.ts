@@ -7,7 +7,7 @@ import { awaitCleanup } from '../../../backup/session.ts';
 import { equalsBackup } from '../../../backup/source-damage.ts';
 import { isUnreadable } from '../../../backup/target/errors.ts';
 import { randomId } from '../../../backup/target/format.ts';
-import { handleOf, toHandles } from '../../../backup/volumes/labels.ts';
+import { handleOf, toHandles } from '../../../backup/handles.ts';
 import type { Lineage } from '../../../registry/index.ts';
 import type { FollowerContext, Relative, ReplicaState } from '../methods.ts';
 import type { Member } from './plan.ts';
