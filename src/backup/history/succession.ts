@@ -5,8 +5,8 @@
  * **diverged**: they may have writes that the successor never received.
  */
 import type { Predecessor, VolumeSettings } from '../../api/volumes/descriptions.ts';
-import type { Header } from '../manifest.ts';
 import { handleOf } from '../handles.ts';
+import type { Header } from '../manifest.ts';
 
 type Origins = Pick<VolumeSettings, 'restoredFrom' | 'predecessors'>;
 export type LinkedBackup = Pick<Header, 'id' | 'clusterId' | 'volumeId' | 'snapshotId'> & {

@@ -2,6 +2,7 @@
 import { labelPolicy } from '../../base/index.ts';
 
 type Labels = Record<string, string>;
+
 import { handleOf } from '../handles.ts';
 
 export const filterLabels = (labels: Labels, keeps: (key: string) => boolean): Labels =>

@@ -6,10 +6,10 @@ import type { RestoredItem } from '../../api/backups/restore-views.ts';
 import type { PresentVolume } from '../../api/volumes/descriptions.ts';
 import { ArchipelagoError, forEachBounded, REPLACED_LABEL, withSuffix } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
+import { handleOf } from '../handles.ts';
 import { contentDigestOf, type Header, readStoredManifest, type StoredManifest } from '../manifest.ts';
 import { hasCode, isUnreadable } from '../target/errors.ts';
 import type { RestoreItem } from './items.ts';
-import { handleOf } from '../handles.ts';
 
 export interface OlderCopyPolicy {
   /** `replace` sets them aside, and `keep` reports them as present with their own time. Default: a conflict. */

@@ -3,12 +3,12 @@ import type { RestoredItem } from '../../api/backups/restore-views.ts';
 import type { PresentVolume, VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { ACCOUNT_LABEL, CLAIM_LABEL, DOUBT_LABEL, forEachBounded, GANETI_LABEL } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_REQUESTS } from '../context.ts';
+import { handleOf } from '../handles.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { damageWarnings } from '../source-damage.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import type { RestoreItem } from './items.ts';
-import { handleOf } from '../handles.ts';
 import { filterLabels, isBinding, restorableLabels } from './labels.ts';
 import {
   asideNameOf,

@@ -3,13 +3,13 @@ import { BACKUP_ID } from '../../api/backups/views.ts';
 import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterContext, TargetContext } from '../context.ts';
 import { groupKeyOf, hasGoodData } from '../groups.ts';
+import { handleOf } from '../handles.ts';
 import { listHeaders } from '../history/list.ts';
 import { describeDated, isFarBehind, predates, warnOfDates } from '../history/order-doubts.ts';
 import { isBackupOf, predecessorsOf } from '../history/succession.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findCurrentHistory } from './current-history.ts';
-import { handleOf } from '../handles.ts';
 
 export const LATEST = 'latest:';
 const MAX_NAMED = 5;

@@ -51,6 +51,7 @@ export class BackupProcess {
   private readonly calls = new Set<Promise<unknown>>();
   /** Closes the sessions, devices and sockets. */
   private readonly closers = new Set<() => unknown>();
+  private isKilled = false;
   private readonly nodeLost = new AbortController();
 
   constructor(run: Run, node = run.anyNode()) {
@@ -71,7 +72,7 @@ export class BackupProcess {
     const connectObjects = (socket: string) =>
       this.call('connect', async () => {
         const port = this.node.jobSockets.get(socket)!;
-        this.closers.add(() => port.close());
+        this.closeAtExit(() => port.close());
         return port;
       });
     const { signal } = new AbortController();
@@ -88,8 +89,15 @@ export class BackupProcess {
 
   /** Ends the process, which must be suspended or finished. */
   kill(): void {
+    this.isKilled = true;
     this.host.crash();
     this.disconnect();
+  }
+
+  /** The kernel also closes a connection whose setup was in flight at the exit. */
+  private closeAtExit(close: () => unknown): void {
+    this.closers.add(close);
+    if (this.isKilled) this.disconnect();
   }
 
   private disconnect(): void {
@@ -134,7 +142,7 @@ export class BackupProcess {
       };
       const end = () => connection.signal.aborted || ended.abort(new ArchipelagoError('unavailable', 'the job ended'));
       job.result.then(end, end);
-      this.closers.add(close);
+      this.closeAtExit(close);
       const attachable = (disk: Export) => ({ ...copyOf(disk), uri: () => this.attach(disk.uri!) });
       return {
         value: { ...attachable(value), bases: value.bases?.map(attachable) },
@@ -179,7 +187,7 @@ export class BackupProcess {
       const close = async () => {
         if (this.closers.delete(close) && !this.nodeLost.signal.aborted) await Promise.allSettled([device.close()]);
       };
-      this.closers.add(close);
+      this.closeAtExit(close);
       const io = (kind: IoKind, offset: number, data: Uint8Array) =>
         this.call(kind === IO_READ ? 'disk read' : 'disk write', () => submit(device, kind, offset, data));
       return {

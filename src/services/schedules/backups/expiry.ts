@@ -1,13 +1,13 @@
 /** Decides which backups of volumes a run removes. */
 import type { BackupView } from '../../../api/backups/views.ts';
 import { completeGroups, hasGoodData } from '../../../backup/groups.ts';
+import { handleOf } from '../../../backup/handles.ts';
 import {
   continuedBackups,
   type LinkedBackup,
   linkVolumes,
   volumeHandleOf,
 } from '../../../backup/history/succession.ts';
-import { handleOf } from '../../../backup/handles.ts';
 import { DAY_MS } from '../../../base/index.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';

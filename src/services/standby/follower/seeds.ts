@@ -1,13 +1,13 @@
 /** Finds the local data that a new replica starts from, so that only the differences are fetched and stored. */
 import { readDamage } from '../../../api/client/snapshot-damage.ts';
 import { isBackupOf } from '../../../backup/create/bases.ts';
+import { handleOf, toHandles } from '../../../backup/handles.ts';
 import { predecessorsOf } from '../../../backup/history/succession.ts';
 import { contentDigestOf, readStoredManifest, type StoredManifest } from '../../../backup/manifest.ts';
 import { awaitCleanup } from '../../../backup/session.ts';
 import { equalsBackup } from '../../../backup/source-damage.ts';
 import { isUnreadable } from '../../../backup/target/errors.ts';
 import { randomId } from '../../../backup/target/format.ts';
-import { handleOf, toHandles } from '../../../backup/handles.ts';
 import type { Lineage } from '../../../registry/index.ts';
 import type { FollowerContext, Relative, ReplicaState } from '../methods.ts';
 import type { Member } from './plan.ts';
