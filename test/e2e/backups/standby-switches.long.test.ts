@@ -138,6 +138,7 @@ it('keeps the data and the space through five switches', { timeout: 45 * 60_000 
     await api('followStandby', { body: { target, schedule: 'mirror', bytesPerSecond: MIB / 2 } });
     await Promise.all(writers().map((guest) => guest.write(0, DISK_BYTES / 4)));
     await runSchedule('mirror');
+    // The kill ends this request.
     void api('syncStandby').catch(() => undefined);
     const isApplying = async () =>
       (await api('standbyStatus')).behind?.groups.some(({ doneBytes }) => doneBytes > 0) === true;
