@@ -41,7 +41,7 @@ export const REGION_BUGS: readonly Bug[] = [
   {
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
-    seed: 334,
+    seed: 139,
     level: 4,
     caughtBy: 'acknowledged-survives-death',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
