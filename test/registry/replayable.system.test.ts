@@ -84,6 +84,6 @@ it('each command that can be encoded is applied or refused as a whole, also with
     }
     expect(viewOf(registry)).toEqual(viewOf(harness.reload()));
   });
-  fc.assert(property, { endOnFailure: true, numRuns: runsInTier(600) });
+  fc.assert(property, { endOnFailure: true, numRuns: runsInTier(1500) });
   expect(rolledBack.size).toBeGreaterThanOrEqual(10);
 });
