@@ -8,6 +8,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { CephOptions } from '../../../chaos/ceph/cluster.ts';
 import { type AtEnd, Ending } from '../../../chaos/process/ending.ts';
 import { LEAVE_DEVICES } from '../../../chaos/process/hosts.ts';
 import { childOf, Host, type HostOptions, type Network, SCRIPTS } from './host.ts';
@@ -17,8 +18,8 @@ import { eventually } from './wait.ts';
 /** For `requireTools`. */
 export const HOST_TOOLS = ['root', 'systemd-nspawn', 'mmdebstrap', 'apt-ftparchive', 'host-packages', 'ip'];
 
-/** Systems with Ganeti, for the long tier. They also need the tool `host-variants`. */
-export type Variant = 'debian-12' | 'debian-13';
+/** Systems for the long tier. The first two have Ganeti, and need the tool `host-variants`; the third needs its own. */
+export type Variant = 'debian-12' | 'debian-13' | 'openstack-cloud';
 
 const BRIDGE_ADDRESS = '10.0.0.254';
 const CEPH = join(import.meta.dirname, '../../../chaos/ceph/cluster.ts');
@@ -75,8 +76,8 @@ export class Hosts {
    * Starts a Ceph cluster of chaos/ceph on the bridge. Resolves to its directory, which has `ceph.conf` and `keyring`.
    * It runs the Ceph of the hosts' system if that has the daemons, and otherwise that of this machine.
    */
-  async startCeph(): Promise<string> {
-    const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS };
+  async startCeph(size: Pick<CephOptions, 'osdSizeBytes'> = {}): Promise<string> {
+    const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS, ...size };
     const program = `await (await import(${JSON.stringify(CEPH)})).startCeph(${JSON.stringify(options)})`;
     const usr = join(this.network.root, 'usr');
     const system = existsSync(join(usr, 'bin/ceph-osd'))

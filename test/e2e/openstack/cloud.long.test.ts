@@ -1,0 +1,23 @@
+/** A whole OpenStack cloud, which takes minutes to start. Each of its suites also runs alone, with `-t NAME`. */
+import { afterAll, beforeAll, describe } from 'vitest';
+import { Ending } from '../../../chaos/process/ending.ts';
+import { requireTools } from '../../support/tools.ts';
+import { usePackage } from '../support/host-setup.ts';
+import { CLOUD_TOOLS, OpenStackCloud } from './cloud/cloud.ts';
+import { testGuide } from './cloud/guide.ts';
+
+const TIMEOUT_MS = 60 * 60_000;
+
+requireTools(CLOUD_TOOLS)('OpenStack', { timeout: TIMEOUT_MS }, () => {
+  const packagedHost = usePackage();
+  const ending = new Ending();
+  let cloud: OpenStackCloud;
+
+  beforeAll(async () => {
+    cloud = await OpenStackCloud.start(ending.add, packagedHost);
+    await cloud.install();
+  }, TIMEOUT_MS);
+  afterAll(() => ending.run());
+
+  describe('guide', () => testGuide(() => cloud));
+});
