@@ -3,8 +3,9 @@ import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { SecureContext } from 'node:tls';
 import type { CustomFetch, CustomFetchOptions } from 'openid-client';
+import { isLoopback } from '../base/index.ts';
 import { newAgent } from './outgoing.ts';
-import { proxyFor } from './proxy.ts';
+import { proxyFor, withoutBrackets } from './proxy.ts';
 
 const MAX_RESPONSE_BYTES = 1 << 20;
 /** The abort of a request does not close a tunnel that is still being opened. */
@@ -15,7 +16,7 @@ export type Transport = (env: NodeJS.ProcessEnv, trust: SecureContext | undefine
 
 export const httpTransport: Transport = (env, trust) => async (text, options) => {
   const url = new URL(text);
-  const proxy = proxyFor(url, env);
+  const proxy = proxyThatReaches(url, env);
   const agent = newAgent(url, { proxy, trust, timeout: CONNECT_TIMEOUT_MS });
   try {
     return await responseOf(await send(url, agent, options));
@@ -26,6 +27,13 @@ export const httpTransport: Transport = (env, trust) => async (text, options) =>
     agent.destroy();
   }
 };
+
+/** A proxy on another host cannot reach this one's loopback, and could read and forge what needs no TLS there. */
+function proxyThatReaches(server: URL, env: NodeJS.ProcessEnv): URL | null {
+  const isLocal = ({ hostname }: URL) => isLoopback(withoutBrackets(hostname));
+  const proxy = proxyFor(server, env);
+  return proxy !== null && isLocal(server) && !isLocal(proxy) ? null : proxy;
+}
 
 function send(url: URL, agent: http.Agent, { method, headers, body, signal }: CustomFetchOptions) {
   return new Promise<IncomingMessage>((resolve, reject) => {

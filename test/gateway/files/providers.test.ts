@@ -175,6 +175,13 @@ describe('the network', () => {
     expect([await signIn('x'), state.requests]).toMatchObject([SESSION, 5]);
   });
 
+  it('sends nothing for a provider on loopback to a proxy that is not on loopback', async () => {
+    const { state, url } = await startProxy();
+    // This address is not one of loopback, but leads to the listener there.
+    const { signIn } = await setUp({}, { env: { http_proxy: url.replace('127.0.0.1', '0.0.0.0') } });
+    expect([await signIn('x'), state.requests]).toMatchObject([SESSION, 0]);
+  });
+
   it('connects directly, as 0.6.0 did, if the proxy is only for other servers', async () => {
     const { state, url } = await startProxy();
     state.refuses = true;
