@@ -207,6 +207,10 @@ export const FEATURES = {
   cloneOptions: 7,
   /** An `operator` token has buckets from which it may clone, and a snapshot can be published as an object. */
   tokenBuckets: 7,
+  /** The cleanup of a name for a new user has no effect once a concurrent request has added that user. */
+  vacantNames: 7,
+  /** A Keystone token creates the account of its project. */
+  projectAccounts: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -29,6 +29,7 @@ import type { PieceMapCalls } from './data/map-calls.ts';
 import type { ScanCalls } from './data/scanned-content.ts';
 import type { UsageCalls } from './index/account-usage.ts';
 import type { LockCalls } from './index/locks.ts';
+import type { NameCleanupCalls } from './index/name-cleanup.ts';
 import type { PostedCalls } from './index/posted-blocks.ts';
 import type { LifecycleSubject } from './lifecycle/rules.ts';
 import { type MultipartCalls, REPEATABLE_MULTIPART_CALLS, type UploadCompletion } from './multipart/calls.ts';
@@ -545,7 +546,13 @@ export interface DiskCalls extends PieceMapCalls {
   layOut(request: LayOut): Promise<Refused | null>;
 }
 
-export type IndexCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls & BackupCalls;
+export type IndexCalls = ObjectCalls &
+  ReceiptCalls &
+  GenerationCalls &
+  DiskCalls &
+  UsageCalls &
+  BackupCalls &
+  NameCleanupCalls;
 
 export type Request<Name extends keyof IndexCalls> = Parameters<IndexCalls[Name]>[0];
 type Reply<Name extends keyof IndexCalls> = ReturnType<IndexCalls[Name]>;

@@ -111,6 +111,7 @@ export type { StoredObject } from './data/stored-object.ts';
 export { newUploadId } from './data/upload-ids.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
+export { CLEANUP_CALLS, type Cleanup } from './index/name-cleanup.ts';
 export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export { type IndexRequest, IndexRequests } from './index-requests.ts';
 export {

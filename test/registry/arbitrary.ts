@@ -455,6 +455,7 @@ const TYPES: [Command['type'], number][] = [
   ['unmuteFinding', 1],
   ['identifyAccounts', 2],
   ['forgetAccount', 2],
+  ['isNameVacant', 1],
   ['reserveAccount', 2],
   ['addRestoredUsers', 2],
   ['markAccountCopies', 1],
@@ -824,6 +825,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, accounts: [{ name: node, accountId: 'first' }] };
     case 'forgetAccount':
       return { type, name: node, accountId: 'first' };
+    case 'isNameVacant':
+      return { type, account: node, user: flag ? 'admin' : null };
     case 'reserveAccount':
       return { type, name: node, accountId: flag ? 'first' : 'second', replaces: null };
     case 'addRestoredUsers': {

@@ -97,7 +97,7 @@ export class ObjectService implements ObjectCalls {
   readonly hashmaps: StoredHashmaps;
   readonly lists: PieceLists;
   readonly tombstones: Tombstones;
-  private readonly shares: ShareIndex;
+  readonly shares: ShareIndex;
   private readonly buckets: BucketIndex;
   readonly posted: PostedBlocks;
   readonly commits = new ObjectCommits(this);

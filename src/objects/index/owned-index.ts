@@ -11,6 +11,7 @@ import { IndexSpace } from './index-space.ts';
 import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
 import { LifecycleWalk } from './lifecycle/walk.ts';
 import type { FailingTask } from './maintenance.ts';
+import { NameCleanup } from './name-cleanup.ts';
 import { ObjectService } from './object-service.ts';
 import { PieceMaps } from './piece-maps.ts';
 import { backupCalls } from './restore/backup-calls.ts';
@@ -80,6 +81,9 @@ export class OwnedIndex {
       snapshots,
     });
     const maps = new DiskMaps({ table, generations, findDisk: (query) => findDisk(service, query) });
+    const cleanup = new NameCleanup(service, (name) =>
+      registry.propose<'isNameVacant'>({ type: 'isNameVacant', ...name }),
+    );
     this.pieceMaps = new PieceMaps({ table, generations, index: service, clock });
     this.lifecycle = new LifecycleWalk(service, log);
     [this.context, this.epoch, this.table] = [context, epoch, table];
@@ -92,6 +96,7 @@ export class OwnedIndex {
       accountUsage: (request) => accountUsage(table, request),
       stamp: async () => service.stamp(),
       once: (request) => service.once(request),
+      whileVacant: (request) => cleanup.run(request),
       mapDisk: (request) => maps.map(request),
       mapPieces: (request) => this.pieceMaps.add(request),
       layOut: (request) => storeDisk(service, request),

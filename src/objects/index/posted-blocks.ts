@@ -282,14 +282,19 @@ export class PostedBlocks {
     });
   }
 
-  async endTenancy({ account }: Request<'endTenancy'>): Promise<null> {
+  /** `confirm` precedes each change, and may throw. */
+  async endTenancy({ account }: Request<'endTenancy'>, confirm?: () => Promise<void>): Promise<null> {
     const key = accountKey(account);
+    await confirm?.();
     await this.steps.run(null, [key], (step) => {
       const before = accountOf(step.get(key));
       if (before !== null) step.put(accountEntry(key, { ...before, tenancy: (before.tenancy ?? 0) + 1 }));
     });
-    for await (const entries of entryPages(this.table, postedKeysOf(account))) await this.drop(entries, () => true);
-    await this.pending.abortAll(pendingInAccount(account));
+    for await (const entries of entryPages(this.table, postedKeysOf(account))) {
+      if (entries.length > 0) await confirm?.();
+      await this.drop(entries, () => true);
+    }
+    await this.pending.abortAll(pendingInAccount(account), confirm);
     return null;
   }
 

@@ -45,6 +45,20 @@ export const accountCommands = {
     FEATURES.accountEvents,
   ),
 
+  /**
+   * Changes no state. The index owner has no copy of the users, and asks through the log. With a null `user`, the
+   * account must have no user, and no restore must have reserved it.
+   */
+  isNameVacant: command(
+    { account: z.string(), user: z.string().nullable() },
+    z.boolean(),
+    (state, { account, user }) =>
+      user === null
+        ? !state.hasUsers(account) && !state.accounts.get(account)?.reserved
+        : state.user({ account, name: user }) === undefined,
+    FEATURES.vacantNames,
+  ),
+
   /** Takes a name for a restored account. `replaces` is the id that the proposer found to have no data. */
   reserveAccount: command(
     { ...identity, replaces: z.string().nullable() },

@@ -2,11 +2,18 @@
 import { randomInt } from 'node:crypto';
 import { ArchipelagoError, type PersonLabel, SerialQueue, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { IndexCaller, Person, PersonQuery, PersonResult } from '../../objects/index.ts';
+import {
+  type IndexCaller,
+  isProjectUser,
+  type Person,
+  type PersonQuery,
+  type PersonResult,
+} from '../../objects/index.ts';
 import { isBlocked, type Registry, type User } from '../../registry/index.ts';
 import { AccountRemoval } from './removal.ts';
 import { newLink } from './sso-links.ts';
 import { newSecret } from './users.ts';
+import { whileVacant } from './vacancy.ts';
 
 /** Crockford's base 32, which omits the letters that people confuse. */
 const ALPHABET = '0123456789abcdefghjkmnpqrstvwxyz';
@@ -19,6 +26,18 @@ const newAccountName = () =>
 /** Whether a recovery or a site restore may still return users. */
 export const mayLackUsers = ({ awaitsAdoption, siteRestore }: Registry): boolean =>
   awaitsAdoption || (siteRestore !== null && !siteRestore.isConfirmed);
+
+/**
+ * Whether a site restore may return the accounts of another cluster's projects. A standby that has the account of a
+ * project serves projects of its own, or is a former primary.
+ */
+function awaitsProjects(registry: Registry): boolean {
+  const { standby, siteRestore } = registry;
+  if (standby === null) return false;
+  const { promotion } = standby;
+  if (promotion && siteRestore && Date.parse(siteRestore.startedAt) >= Date.parse(promotion.promotedAt)) return false;
+  return !registry.users().some(isProjectUser);
+}
 
 type Quota = NonNullable<PersonQuery['quota']>;
 type NewUser = NonNullable<PersonQuery['newUser']>;
@@ -39,8 +58,10 @@ export class Enrollment {
     await this.cluster.barrier();
     if (!supports(registry.level, 'singleSignOn')) return 'needs-upgrade';
     if (quota !== null && registry.linkedUser(person) === null) {
+      // The purge of a 0.6.0 node does not block the name, and would delete the new account's data and quota.
+      if (newUser && !supports(registry.level, 'projectAccounts')) return 'needs-upgrade';
       // The person's account may still return, and an empty one would take its link.
-      if (mayLackUsers(registry)) return 'recovering';
+      if (mayLackUsers(registry) || (newUser && awaitsProjects(registry))) return 'recovering';
       await this.creations.run(() => (newUser ? this.createNamed(person, quota, newUser) : this.create(person, quota)));
     }
     const user = registry.linkedUser(person);
@@ -83,7 +104,7 @@ export class Enrollment {
     if (registry.linkedUser(person) !== null) return;
     if (registry.account(account) === null && (await removal.isVacant(account))) {
       await removal.prepareVacant(account);
-      await this.ensureQuota(account, quota);
+      await ensureQuota(whileVacant(registry, files), account, quota);
       const link = newLink(person, cluster.clock);
       const command = { type: 'enrollUser', account, name, link, tokenSecret: newSecret() } as const;
       const user = await cluster.propose(command).catch((error) => {
@@ -91,15 +112,15 @@ export class Enrollment {
         if (!(error instanceof ArchipelagoError && error.code === 'exists')) throw error;
       });
       // A whole purge may have run since the first check.
-      if (user?.sso?.id === link.id) await this.ensureQuota(account, quota);
+      if (user?.sso?.id === link.id) await ensureQuota(files, account, quota);
     }
     // What occupies the name may be the account that another node has just created for this person.
     await cluster.barrier();
   }
+}
 
-  /** The operator may have set a quota in advance. */
-  private async ensureQuota(account: string, quota: Quota): Promise<void> {
-    const { account: record } = await this.files('look', { account, container: null, name: null });
-    if (record?.quota === undefined) await this.files('changeAccount', { account, headers: {}, quota });
-  }
+/** The operator may have set a quota in advance. */
+async function ensureQuota(files: IndexCaller, account: string, quota: Quota): Promise<void> {
+  const { account: record } = await files('look', { account, container: null, name: null });
+  if (record?.quota === undefined) await files('changeAccount', { account, headers: {}, quota });
 }

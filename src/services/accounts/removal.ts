@@ -22,6 +22,7 @@ import { identifyAccounts } from './identities.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';
 import { bucketPages, deleteTemporaryUrlKeys, EVERYTHING, removalOf } from './url-keys.ts';
+import { whileVacant } from './vacancy.ts';
 
 /** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
 const STALL_RETRY = { timeoutMs: 60_000, intervalMs: 500 };
@@ -35,7 +36,7 @@ export class AccountRemoval {
 
   constructor(cluster: ClusterAccess, files: IndexCaller) {
     this.cluster = cluster;
-    this.files = files;
+    this.files = whileVacant(cluster.registry, files);
     this.shares = new AccountShares(cluster.registry, files);
   }
 

@@ -3,6 +3,7 @@
 import { supports } from '../../base/index.ts';
 import { GROUP_HEADER, type IndexCaller } from '../../objects/index.ts';
 import type { Registry } from '../../registry/index.ts';
+import { whileVacant } from './vacancy.ts';
 
 export class AccountShares {
   private readonly registry: Pick<Registry, 'level' | 'table'>;
@@ -10,7 +11,7 @@ export class AccountShares {
 
   constructor(registry: Pick<Registry, 'level' | 'table'>, files: IndexCaller) {
     this.registry = registry;
-    this.files = files;
+    this.files = whileVacant(registry, files);
   }
 
   /** Removes a user, or with null an account and all its users, from all shares and groups. */

@@ -5,6 +5,7 @@ import type { Describers } from './description.ts';
 export const SITE_EVENTS = {
   identifyAccounts: null,
   forgetAccount: null,
+  isNameVacant: null,
   noteAccountChange: ({ command: { account, change } }) => ({
     type: `account.${change}`,
     message: change === 'purged' ? `Account ${account} was purged` : `The quota of account ${account} was changed`,

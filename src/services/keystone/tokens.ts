@@ -17,6 +17,8 @@ const DENIALS: Record<Denial, string> = {
   'no-role': 'The Keystone token has no role that gives access to object storage.',
 };
 const CLOSED = "The project's account is suspended or being purged, or its name has another owner. Ask the operator.";
+const RECOVERING =
+  'No account is created during a recovery, or on a standby before its site restore. Ask the operator.';
 
 interface KeystoneOptions extends ClientOptions {
   readonly users: Pick<core.Authentication['users'], 'user'>;
@@ -74,8 +76,7 @@ export class KeystoneTokens implements core.ProjectTokens {
     }
     const result = await enrollments.get(projectId);
     if (result === 'needs-upgrade') throw new core.ObjectError(result);
-    if (result === 'recovering')
-      throw new core.TokenRefusal('unavailable', 'No account is created until the recovery of the cluster has ended.');
+    if (result === 'recovering') throw new core.TokenRefusal('unavailable', RECOVERING);
   }
 }
 

@@ -13,6 +13,7 @@ import { Authentication } from '../../../src/objects/auth/authentication.ts';
 import { accountUsage } from '../../../src/objects/index/account-usage.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 import { keptSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
+import { type Cleanup, NameCleanup } from '../../../src/objects/index/name-cleanup.ts';
 import { PieceMaps } from '../../../src/objects/index/piece-maps.ts';
 import { findDisk, storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import type { IndexCaller } from '../../../src/objects/index.ts';
@@ -132,7 +133,9 @@ export async function newAccountCluster(
   };
   const diskMaps = new DiskMaps({ ...mapOptions, findDisk: (query) => findDisk(objects, query) });
   const pieceMaps = new PieceMaps({ ...mapOptions, index: objects, clock });
+  const cleanup = new NameCleanup(objects, (name) => keeper.apply<'isNameVacant'>({ type: 'isNameVacant', ...name }));
   const indexCalls = Object.assign(Object.create(objects), {
+    whileVacant: cleanup.run.bind(cleanup),
     accountUsage: (request: { after: string }) => accountUsage(table, request),
     openGeneration,
     keepGenerations: async () => null,
@@ -140,7 +143,10 @@ export async function newAccountCluster(
     mapDisk: diskMaps.map.bind(diskMaps),
     mapPieces: pieceMaps.add.bind(pieceMaps),
   });
-  const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as IndexCaller;
+  const files = ((name, request) =>
+    calls.run(name === 'whileVacant' ? (request as Cleanup).name : name, () =>
+      indexCalls[name](request),
+    )) as IndexCaller;
   const layouts = new DiskLayouts({ blockStore, core, files });
   const access = fakeClusterAccess({
     clock,

@@ -10,6 +10,7 @@ import { KEYSTONE_ISSUER, REVOCATION_MS } from '../../../src/objects/index.ts';
 import { GRANT_MS } from '../../../src/services/keystone/validations.ts';
 import { idOf, siteTarget } from '../../backup/site/support.ts';
 import { settle } from '../../objects/support.ts';
+import { DEFINITION } from '../../registry/standby/support.ts';
 import { PROJECT, rolesNamed } from '../../support/keystone-token.ts';
 import { HOME, setUp } from './site.ts';
 
@@ -24,6 +25,12 @@ async function withObject() {
   expect(await site.statusOf(token, `PUT ${HOME}/box`)).toBe(201);
   expect(await site.statusOf(token, `PUT ${HOME}/box/a`, { body: 'content' })).toBe(201);
   return { ...site, token };
+}
+
+async function linkProject({ addUser, admin, clock }: Awaited<ReturnType<typeof setUp>>) {
+  await addUser(`${PROJECT}:keystone`);
+  await admin.request('linkUser', { ...USER, body: { issuer: KEYSTONE_ISSUER, subject: PROJECT, displayName: null } });
+  clock.advance(1000);
 }
 
 it('gives a member the account of the project, a reader only reads, and another project nothing', async () => {
@@ -79,7 +86,7 @@ it('opens an account that the operator has linked, but never as a superuser or f
   ]);
 });
 
-it('creates no account without its quota, during a recovery or a restore, or below level 6', async () => {
+it('creates no account without its quota, during a recovery or a restore, or below level 7', async () => {
   const { issue, statusOf, objects, registry, access } = await setUp();
   vi.spyOn(objects, 'changeAccount').mockRejectedValueOnce(new ArchipelagoError('no-space', 'full'));
   expect(await statusOf(issue())).toBe(507);
@@ -87,8 +94,35 @@ it('creates no account without its quota, during a recovery or a restore, or bel
   expect(await statusOf(issue())).toBe(503);
   await access.propose({ type: 'beginSiteRestore', startedAt: access.now(), clusterId: 'c', scheduleIds: [] });
   expect([await statusOf(issue()), registry.users()]).toEqual([503, []]);
+  // The purge of a 0.6.0 node does not block the name.
   const [older, previous] = [await setUp(5), await setUp(6)];
-  expect([await older.statusOf(older.issue()), await previous.statusOf(previous.issue())]).toEqual([501, 204]);
+  expect([await older.statusOf(older.issue()), await previous.statusOf(previous.issue())]).toEqual([501, 501]);
+  await linkProject(previous);
+  expect(await previous.statusOf(previous.issue())).toBe(204);
+});
+
+it('creates no account on a standby until the site restore after its promotion', async () => {
+  const { issue, send, statusOf, access, registry, clock } = await setUp();
+  async function restore() {
+    const startedAt = access.now();
+    await access.propose({ type: 'beginSiteRestore', startedAt, clusterId: 'c', scheduleIds: [] });
+    await access.propose({ type: 'confirmSiteRestore', startedAt, adoptBackups: false });
+    clock.advance(1000);
+  }
+  await restore();
+  await access.propose({ type: 'followStandby', standby: DEFINITION });
+  expect(await send(issue(), `GET ${HOME}`)).toMatchObject({ status: 503, text: expect.stringContaining('standby') });
+  await access.propose({ type: 'beginPromotion', standbyId: DEFINITION.standbyId, promotedAt: access.now() });
+  expect([await statusOf(issue()), registry.users()]).toEqual([503, []]);
+  await restore();
+  expect(await statusOf(issue())).toBe(204);
+});
+
+it('creates accounts on a standby that serves projects of its own', async () => {
+  const site = await setUp();
+  await site.access.propose({ type: 'followStandby', standby: DEFINITION });
+  await linkProject(site);
+  expect(await site.statusOf(site.issue({ project: { id: OTHER } }), `HEAD /v1/AUTH_${OTHER}`)).toBe(204);
 });
 
 it('leaves a name alone that a restore has reserved, and keeps a quota that was set in advance', async () => {

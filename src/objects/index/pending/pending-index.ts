@@ -52,13 +52,14 @@ export class PendingIndex {
     return null;
   }
 
-  /** Aborts the open uploads with this key prefix. Returns false if there were none. */
-  async abortAll(prefix: Uint8Array): Promise<boolean> {
+  /** Aborts the open uploads with this key prefix. Returns false if there were none. `confirm` may throw. */
+  async abortAll(prefix: Uint8Array, confirm?: () => Promise<void>): Promise<boolean> {
     const { steps, clock, options } = this.service;
     let hasAborted = false;
     for await (const entries of entryPages(options.table, prefix)) {
       const keys = entries.filter((entry) => pendingOf(entry)!.state === 'open').map(({ key }) => key);
       hasAborted ||= keys.length > 0;
+      if (keys.length > 0) await confirm?.();
       await steps.run(null, keys.flatMap(pendingKeys), (step) => {
         for (const key of keys) endPending(step, clock, key, 'aborted');
       });

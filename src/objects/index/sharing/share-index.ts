@@ -186,9 +186,14 @@ export class ShareIndex {
     }
   }
 
-  async revokeShares({ account }: Request<'revokeShares'>): Promise<{ isDone: boolean }> {
+  /** `confirm` precedes the change, and may throw. */
+  async revokeShares(
+    { account }: Request<'revokeShares'>,
+    confirm?: () => Promise<void>,
+  ): Promise<{ isDone: boolean }> {
     const entry = await firstEntry(this.table, audienceKey(ANY_PATH, { account, container: '' }));
     if (entry === null) return { isDone: true };
+    await confirm?.();
     await this.removePaths(parseAudienceKey(entry.key), entry, () => true);
     return { isDone: false };
   }
@@ -212,7 +217,11 @@ export class ShareIndex {
     return paths.length;
   }
 
-  async revokeGrantee({ account, user }: Request<'revokeGrantee'>): Promise<{ isDone: boolean }> {
+  /** `confirm` precedes the change, and may throw. */
+  async revokeGrantee(
+    { account, user }: Request<'revokeGrantee'>,
+    confirm?: () => Promise<void>,
+  ): Promise<{ isDone: boolean }> {
     // `*` and the like are audiences too.
     if (!isName(account)) return { isDone: true };
     const first = (prefix: Uint8Array) => firstEntry(this.table, prefix);
@@ -222,6 +231,7 @@ export class ShareIndex {
         : await first(sharersOf(`${name}:${user}`));
     const entry = (await find(account)) ?? (await find(ENDED + account));
     if (entry === null) return { isDone: true };
+    await confirm?.();
     const { audience, ...place } = parseAudienceKey(entry.key);
     if (place.container === IN_GROUP) await this.removeMember(place.account, audience);
     else {
