@@ -38,6 +38,8 @@ export interface Principal {
   readonly expiresAt: string | null;
   /** Returns false once this node has seen the credential expire, be revoked or be replaced. */
   isValid(): boolean;
+  /** Only for a token in the registry, and its sessions. */
+  readonly tokenId?: string;
   /** Only for a token that was created with buckets. The result reflects this node's current registry. */
   bucketRights?(): BucketRights;
 }

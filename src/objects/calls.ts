@@ -3,6 +3,7 @@
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
+import type { Publisher } from '../registry/index.ts';
 import type { BackupCalls } from './backup/calls.ts';
 import { type BucketCalls, REPEATABLE_BUCKET_CALLS } from './buckets/calls.ts';
 import type { AttributeChange } from './core/attributes.ts';
@@ -75,7 +76,7 @@ export type Refusal =
   | 'sharing-limit'
   /** A public link needs an object that is not a folder marker. */
   | ('nothing-to-publish' | 'public-folder')
-  /** The share that allowed the request no longer does. */
+  /** The share or the token that allowed the request no longer does. */
   | 'revoked'
   /** The container's policy is not the one that authorized the request. */
   | 'policy-changed'
@@ -199,6 +200,8 @@ export interface CopyCommit extends Commit, MetadataChange {
 /** A copy of a snapshot. The object keeps the data even if the snapshot is removed. */
 export interface SnapshotCopy extends Commit, Pick<ObjectRecord, 'checksum' | 'attributes'> {
   readonly snapshotId: VolumeId;
+  /** Sent from feature level 7. The registry must confirm that this token may still publish the snapshot. */
+  readonly publisher?: Publisher;
   readonly headers: Headers;
   readonly deleteAt: number | null;
   readonly contentType: string;

@@ -10,6 +10,7 @@ import { accountCommands } from './accounts/accounts.ts';
 import { accountCopyCommands } from './accounts/copies.ts';
 import { keyCommands } from './accounts/keys.ts';
 import { peopleCommands } from './accounts/people.ts';
+import { publishingCommands } from './accounts/publishing.ts';
 import { sessionCommands } from './accounts/sessions.ts';
 import { ssoCommands } from './accounts/sso-links.ts';
 import { suspensionCommands } from './accounts/suspensions.ts';
@@ -76,6 +77,7 @@ export const COMMANDS = {
   ...scrubCommands,
   ...damageCommands,
   ...tokenCommands,
+  ...publishingCommands,
   ...sessionCommands,
   ...healthMuteCommands,
   ...accountCommands,

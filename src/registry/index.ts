@@ -1,5 +1,6 @@
 export { digestOfUsers } from './accounts/copies.ts';
 export { canAdoptKey, isRestrictedKey, keysOf, planCredentialChange, ssoKeyOf } from './accounts/keys.ts';
+export type { Publisher } from './accounts/publishing.ts';
 export { isSignedOut } from './accounts/sessions.ts';
 export { isAccountOpen, isBlocked, isSuspended, withoutCredentials } from './accounts/suspensions.ts';
 export type { Token } from './accounts/tokens.ts';
@@ -98,4 +99,5 @@ export type { IdLookup } from './volumes/indexes.ts';
 export type { IoLimits } from './volumes/io-limits.ts';
 export { labelsFit } from './volumes/labels.ts';
 export { isReplaced } from './volumes/replaced.ts';
+export { isPublishable } from './volumes/tenant-data.ts';
 export { isTrashed, type TrashedRecord } from './volumes/trash-records.ts';

@@ -30,6 +30,11 @@ export function notTrashed(volume: StoredVolume): StoredVolume {
   throw refusal('not-found', `${kind} ${quote(trashed.name)} is in the trash`, `archipelago trash restore id:${id}`);
 }
 
+/** Returns a clone's snapshot or a snapshot's volume, also from the trash. Null if there is none any more. */
+export function originOf(state: State, { originId }: VolumeRecord): VolumeRecord | null {
+  return (originId === null ? undefined : state.volume(originId)?.record) ?? null;
+}
+
 /** Also finds a record in the trash. */
 export function storedVolumeOf(state: State, id: VolumeId): StoredVolume {
   const volume = state.volume(id);

@@ -11,6 +11,7 @@ import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, quote } from './names.ts';
 import { counter, epoch, generation, pageRef, type StoredVolume, time, volumeId, volumeRecord } from './records.ts';
 import type { State } from './state.ts';
+import { markOfNewVolume } from './volumes/tenant-data.ts';
 import { addVolume, checkNew } from './volumes/volumes.ts';
 
 /** Not a valid volume name, so it cannot collide with one. */
@@ -95,6 +96,7 @@ export const objectIndexCommands = {
         labels,
         createdAt,
         ...scopeOfObjectClone(state, generation, root),
+        ...markOfNewVolume(state.level, labels),
       });
     },
     FEATURES.objects,

@@ -262,6 +262,8 @@ export const volumeRecord = z.strictObject({
   replaced: replacement.optional(),
   restoredState: restoredState.optional(),
   lineage: lineage.optional(),
+  /** No account has had this record or its sources; see `tenant-data.ts`. Void while the record has an account. */
+  neverHadAccount: z.literal(true).optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -292,6 +292,14 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('removeToken'), tokenId: text }),
   shape({ type: fc.constant('createTable'), createdAt: text }),
   shape({ type: fc.constant('keepSnapshot'), ...held, snapshotId: volume, createdAt: text }),
+  shape({
+    type: fc.constant('keepPublishedSnapshot'),
+    ...held,
+    snapshotId: volume,
+    createdAt: text,
+    publisher: shape({ tokenId: text, account: text, bucket: text }),
+    atMs: counter,
+  }),
   shape({ type: fc.constant('dropSnapshots'), ...held, snapshots: fc.array(volume, { maxLength: 3 }) }),
   shape({
     type: fc.constant('dropUnnamed'),
@@ -492,6 +500,7 @@ const TYPES: [Command['type'], number][] = [
   ['cloneLabelled', 2],
   ['cloneImageLabelled', 4],
   ['keepSnapshot', 12],
+  ['keepPublishedSnapshot', 4],
   ['dropSnapshots', 4],
   ['dropUnnamed', 4],
 ];
@@ -886,6 +895,11 @@ export function commandFor(intent: Intent, registry: Registry): Command {
         createdAt: NOON,
       };
     }
+    case 'keepPublishedSnapshot': {
+      const snapshotId = records.find(({ kind }) => kind === 'snapshot')?.id ?? volume;
+      const publisher = { tokenId: registry.tokens()[0]?.tokenId ?? '', account: node, bucket: 'images' };
+      return { type, ...held, snapshotId, createdAt: NOON, publisher, atMs: 0 };
+    }
     case 'dropSnapshots':
       return { type, ...held, snapshots: records.slice(0, intent.size).map((record) => record.id) };
     case 'dropUnnamed':
@@ -999,6 +1013,7 @@ export function publication<Fields>(fields: Fields) {
 
 function isFor(type: Command['type'], { hold, revoked, kind, owner }: VolumeRecord): boolean {
   if (type === 'revoke' || type === 'unlock') return hold?.mode === 'locked';
+  if (type === 'keepPublishedSnapshot') return kind === 'table';
   if (['openUploads', 'closeGenerations', 'keepSnapshot', 'dropSnapshots', 'dropUnnamed'].includes(type))
     return kind === 'table';
   if (type === 'close') return hold !== null && hold.mode !== 'locked';

@@ -1,5 +1,6 @@
 /** Long-running work of the control process, such as a GC cycle, a drain, a check, an import or an export. */
 import { ArchipelagoError } from '../../base/index.ts';
+import type { Role } from '../roles.ts';
 import type { JobProgress } from './jobs.ts';
 
 /** The side of a job that its work sees. */
@@ -15,6 +16,8 @@ export interface JobControl {
 
 export interface Job<Result> extends JobControl {
   readonly kind: string;
+  /** The least role that may cancel the job and see its result. The default is the role of its route. */
+  readonly role?: Role;
   readonly result: Promise<Result>;
   readonly isCancellable: boolean;
   /** Does nothing after `commit`. The job counts as cancelled if it fails with the code `cancelled`. */

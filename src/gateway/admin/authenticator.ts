@@ -58,6 +58,7 @@ export class Authenticator {
       name,
       role,
       via: 'token',
+      tokenId,
       expiresAt: expiresAtMs === null ? null : new Date(expiresAtMs).toISOString(),
       isValid: () => tokens.find(tokenId) !== null && (expiresAtMs === null || clock.wallMs() < expiresAtMs),
       ...(bucketRights && { bucketRights }),

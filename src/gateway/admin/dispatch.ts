@@ -94,7 +94,7 @@ export class Dispatcher {
   }
 
   private track({ role }: Route, job: Job<unknown>, { principal, requestId }: RequestContext): string {
-    const id = this.jobs.add(job, { caller: principal.name, role });
+    const id = this.jobs.add(job, { caller: principal.name, role: job.role ?? role });
     this.log.debug({ job: id, requestId }, 'started a job');
     return id;
   }

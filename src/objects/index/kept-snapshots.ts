@@ -4,7 +4,7 @@
  */
 import type { Clock, Epoch, VolumeId } from '../../base/index.ts';
 import type { StoredTable, Table } from '../../mapper/index.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
+import type { Publisher, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../../volume/index.ts';
 import { LISTED_AT_ONCE } from '../calls.ts';
 import { parseSnapshotKey, prefixEnd, SNAPSHOTS } from '../core/keys.ts';
@@ -47,8 +47,8 @@ export async function snapshotReferences(
 
 /** The hidden snapshots that the registry keeps for objects. */
 export interface KeptSnapshots {
-  /** Creates a hidden snapshot with the content of another snapshot. */
-  keep(snapshotId: VolumeId): Promise<KeptSnapshot>;
+  /** Creates a hidden snapshot with the content of another snapshot. Throws `forbidden` if `publisher` must not. */
+  keep(snapshotId: VolumeId, publisher?: Publisher): Promise<KeptSnapshot>;
   drop(snapshots: readonly VolumeId[]): Promise<unknown>;
   /**
    * Drops the snapshots that previous owners created with ids from `from` to `to`, except those in `named`. `to` is
@@ -63,13 +63,13 @@ export function keptSnapshots(
   table: { id: VolumeId; epoch: Epoch },
 ): KeptSnapshots {
   return {
-    keep: (snapshotId) =>
-      propose<'keepSnapshot'>({
-        type: 'keepSnapshot',
-        ...table,
-        snapshotId,
-        createdAt: new Date(clock.wallMs()).toISOString(),
-      }),
+    keep(snapshotId, publisher) {
+      const atMs = Math.floor(clock.wallMs());
+      const fields = { ...table, snapshotId, createdAt: new Date(atMs).toISOString() };
+      return publisher === undefined
+        ? propose<'keepSnapshot'>({ type: 'keepSnapshot', ...fields })
+        : propose<'keepPublishedSnapshot'>({ type: 'keepPublishedSnapshot', ...fields, publisher, atMs });
+    },
     drop: (snapshots) => propose<'dropSnapshots'>({ type: 'dropSnapshots', ...table, snapshots: [...snapshots] }),
     dropUnnamed: (from, to, named) =>
       propose<'dropUnnamed'>({ type: 'dropUnnamed', ...table, from, to, named: [...named] }),

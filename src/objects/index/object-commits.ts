@@ -128,16 +128,17 @@ export class ObjectCommits {
   async copySnapshot(request: Request<'copySnapshot'>, attempt: Attempt | null): Promise<Refused | Committed> {
     const { snapshotId, headers, contentType, deleteAt } = request;
     const { snapshots } = this.service.options;
-    // The snapshot may have been removed after an earlier attempt succeeded.
-    const kept = await snapshots.keep(snapshotId).catch((error: unknown) => {
-      if (ArchipelagoError.from(error, 'copying a snapshot').code !== 'not-found') throw error;
-      return null;
+    // The snapshot or the token may have been removed after an earlier attempt succeeded.
+    const kept = await snapshots.keep(snapshotId, request.publisher).catch((error: unknown) => {
+      const { code } = ArchipelagoError.from(error, 'copying a snapshot');
+      if (code !== 'not-found' && code !== 'forbidden') throw error;
+      return refusal(code === 'forbidden' ? 'revoked' : 'no-object');
     });
     let naming: Step | null = null;
     // A step that a receipt or a refusal has ended does not name the snapshot.
-    const dropUnlessNamed = () => (kept === null || naming?.hasChanged ? undefined : snapshots.drop([kept.id]));
+    const dropUnlessNamed = () => ('refused' in kept || naming?.hasChanged ? undefined : snapshots.drop([kept.id]));
     const result = await this.commitObject(request, attempt, [], (step) => {
-      if (kept === null) return refusal('no-object');
+      if ('refused' in kept) return kept;
       step.grow();
       naming = step;
       const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = kept;

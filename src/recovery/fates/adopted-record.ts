@@ -45,6 +45,7 @@ const FIELD_FEATURES: Partial<Record<Field, Feature | null>> = {
   lineage: 'volumeSuccession',
   replaced: 'replacedVolumes',
   restoredState: 'restoredCopies',
+  neverHadAccount: 'tokenBuckets',
 } satisfies Record<Exclude<OptionalField, IgnoredField>, Feature | null>;
 
 /** Returns the record for the `adopt` command of a registry at `level`. */

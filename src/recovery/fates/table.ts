@@ -31,6 +31,8 @@ export const FATES = {
       originId: ['keep', 'copy', 'translate'],
       ancestorIds: ['keep', 'copy', 'translate'],
       image: ['keep', 'copy', 'restore'],
+      // The merge of an account label removes it.
+      neverHadAccount: ['keep', 'copy', 'omit'],
       restoredFrom: ['keep', 'copy', 'translate', same('clusterId', 'id', 'backup')],
       restoredState: ['keep', 'copy', 'omit', { ...same('snapshotAt', 'sizeBytes', 'isPromoted'), root: pageRef }],
       // A restore adds the backed-up volume to its predecessors, and gives it local ancestors.

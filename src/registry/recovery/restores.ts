@@ -27,6 +27,7 @@ import {
 } from '../records.ts';
 import type { State } from '../state.ts';
 import { checkVolumeLabels } from '../volumes/labels.ts';
+import { withoutMark } from '../volumes/tenant-data.ts';
 import { checkNew, sortedLabels, volumeCommands } from '../volumes/volumes.ts';
 
 const geometry = { sizeBytes: z.number(), blockSizeBytes: z.number() };
@@ -104,7 +105,8 @@ export const restoreCommands = {
         ...(hasOrigin && ancestorIds && { ancestorIds }),
         staged: true,
       };
-      return state.putVolume({ record, acquired: null });
+      // A backup does not record whether its volume has ever had an account.
+      return state.putVolume({ record: withoutMark(record), acquired: null });
     },
     FEATURES.siteBackups,
   ),
@@ -154,7 +156,7 @@ export function checkSettings(state: State, { name, labels, accountId, access, c
 export function applySettings(state: State, member: Publication): VolumeRecord {
   const { id, name, limits, createdAt, restoredFrom, lostAt } = member;
   const volume = volumeOf(state, id);
-  const { staged: _, ...imported } = volume.record;
+  const { staged: _, ...imported } = withoutMark(volume.record);
   const isVolume = imported.kind === 'volume';
   const access = member.access
     .map((grant) => (isVolume ? grant : { ...grant, readOnly: true, snapshots: false }))

@@ -22,6 +22,7 @@ import {
   liveNode,
   nextEpoch,
   notTrashed,
+  originOf,
   ownedVolume,
   refusal,
   refuseProtected,
@@ -49,6 +50,7 @@ import {
 import { renamingWriters, reservedNameError } from '../reserved-names.ts';
 import type { State } from '../state.ts';
 import { changedLabels, checkVolumeLabels } from './labels.ts';
+import { inheritedMark, markOfNewVolume, withLabels } from './tenant-data.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
 const MAX_ANCESTOR_IDS = 7;
@@ -90,6 +92,7 @@ export const volumeCommands = {
         labels: sortedLabels(labels),
         createdAt,
         ...scopeOfNewVolume(state),
+        ...markOfNewVolume(state.level, labels),
       });
     },
   ),
@@ -139,6 +142,7 @@ export const volumeCommands = {
         createdAt,
         ...inheritedLineage(state, record),
         ...scopeOfClone(state, record),
+        ...inheritedMark(state.level, record, originOf(state, record)),
       });
     },
   ),
@@ -184,6 +188,7 @@ export const volumeCommands = {
         createdAt,
         ...inheritedLineage(state, record),
         ...scopeOfSnapshot(record),
+        ...inheritedMark(state.level, record),
       });
     },
   ),
@@ -304,7 +309,7 @@ export const volumeCommands = {
       const volume = storedVolumeOf(state, command.id);
       const merged = changedLabels(volume.record.labels, command.labels);
       checkVolumeLabels(state.level, merged);
-      return update(state, volume, { labels: sortedLabels(merged) });
+      return state.putVolume({ ...volume, record: withLabels(volume.record, sortedLabels(merged)) });
     },
   ),
 
@@ -319,7 +324,7 @@ type NewVolume = Pick<
   'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
 > &
   Lineage;
-type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds' | 'gcScope'>;
+type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds' | 'gcScope' | 'neverHadAccount'>;
 
 export function addVolume(state: State, volume: NewVolume): VolumeRecord {
   const record = {

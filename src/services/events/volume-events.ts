@@ -269,6 +269,7 @@ export const VOLUME_EVENTS = {
   createTable: null,
   openUploads: null,
   keepSnapshot: null,
+  keepPublishedSnapshot: null,
   dropSnapshots: null,
   dropUnnamed: null,
   closeGenerations: null,

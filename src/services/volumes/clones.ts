@@ -6,7 +6,7 @@ import { posix } from 'node:path';
 import type { CloneView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { authorizeBucket, type Principal } from '../../api/roles.ts';
+import type { Principal } from '../../api/roles.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, requireFeature, SECTOR_BYTES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
@@ -15,10 +15,10 @@ import { formatByName } from '../../images/formats.ts';
 import type { IndexCaller, ObjectKey } from '../../objects/index.ts';
 import { isExposed } from '../../objects/index.ts';
 import { refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { authorizeOpenBucket } from './bucket-access.ts';
 import { damageWarnings } from './damage-warnings.ts';
 import type { ExportSnapshots } from './export-snapshots.ts';
 import { createIfMissing, type VolumeSpec } from './if-missing.ts';
-import { authorizeSnapshotClone } from './snapshot-accounts.ts';
 
 /** A client may replace the object while its image is being unpacked. */
 const MAX_LAYOUTS = 5;
@@ -35,22 +35,22 @@ type CloneSource = Pick<VolumeSpec, 'origin' | 'isCloneOfVolume' | 'image'>;
 
 export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
   return {
-    cloneSnapshot: (input, { principal }) =>
-      createClone(cluster, options, input, { origin: input.name }, async () => {
-        const snapshot = await cluster.find(input.name);
-        authorizeSnapshotClone(cluster.registry, snapshot, principal);
-        return cloneSnapshot(cluster, snapshot, input.body);
-      }),
+    cloneSnapshot: (input) =>
+      createClone(cluster, options, input, { origin: input.name }, async () =>
+        cloneSnapshot(cluster, await cluster.find(input.name), input.body),
+      ),
     cloneVolume: (input, { signal }) =>
       createClone(cluster, options, input, { origin: input.name, isCloneOfVolume: true }, () =>
         cloneVolume(cluster, options, input, signal),
       ),
-    cloneFile: (input, { principal }) =>
-      startJob('clone', input.body.name, (job) =>
+    cloneFile(input, { principal }) {
+      const work = (job: JobControl) =>
         createClone(cluster, options, input, { origin: null, image: input.body.file }, (warnings) =>
           cloneObject(cluster, options, input.body, { principal, warnings, job }),
-        ),
-      ),
+        );
+      // The route admits operators, but most of them could not start an admin's clone.
+      return Object.assign(startJob('clone', input.body.name, work), { role: principal.role });
+    },
   } satisfies Partial<AdminHandlers>;
 }
 
@@ -143,7 +143,7 @@ async function cloneObject(
   const createdAt = cluster.now();
   const key = parseObjectPath(file);
   await cluster.barrier();
-  const segmentBuckets = authorizeBucket(principal, key, 'clone from');
+  const segmentBuckets = authorizeOpenBucket(registry, principal, key, 'clone from');
   const labels = labelsOf(cluster, request);
   const isNamed = format !== 'auto' && format !== 'raw';
   if (isNamed) requireFeature(registry.level, 'cloneOptions', `a clone with the format ${format}`);
@@ -165,9 +165,9 @@ async function cloneObject(
   let { account } = request;
   if (account === undefined) account = (await isExposed(options.files, key, registry.users())) ? null : key.account;
   if (segmentBuckets !== null) {
-    // The token may have been revoked, or the account may have passed to another tenant.
+    // The token may have been revoked, or the account may have been suspended or passed to another tenant.
     await cluster.barrier();
-    authorizeBucket(principal, key, 'clone from');
+    authorizeOpenBucket(registry, principal, key, 'clone from');
   }
   job.commit();
   const fields = {

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { authorizeBucket, type Principal } from '../../api/roles.ts';
+import { type Principal, requireRole } from '../../api/roles.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
@@ -16,9 +16,9 @@ import {
   type ObjectRecord,
   type Refusal,
 } from '../../objects/index.ts';
-import { type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { isPublishable, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { authorizeOpenBucket } from './bucket-access.ts';
 import { parseObjectPath } from './clones.ts';
-import { authorizePublication } from './snapshot-accounts.ts';
 
 /** The result is the refusal of the object index, or the ETag. */
 type Outcome = { readonly refused: Refusal } | { readonly etag: string };
@@ -31,16 +31,18 @@ export function publishingHandlers(cluster: ClusterAccess, files: IndexCaller) {
       const snapshot = await cluster.find(name);
       requireFeature(registry.level, 'tokenBuckets', 'publishing a snapshot');
       const authorize = () => {
-        authorizeBucket(principal, key, 'publish in');
+        authorizeOpenBucket(registry, principal, key, 'publish in');
         checkSource(registry, registry.recordById(snapshot.id) ?? snapshot, key, principal);
       };
       authorize();
-      const confirm = () => cluster.barrier().then(authorize);
       // A request would create the object index.
       let outcome: Outcome =
-        registry.table() === null ? { refused: 'no-container' } : await copy(files, snapshot, key, confirm);
+        registry.table() === null ? { refused: 'no-container' } : await copy(files, snapshot, key, principal);
+      // The registry's refusal has no cause, so the same checks name it here.
+      if ('refused' in outcome && outcome.refused === 'revoked') await cluster.barrier().then(authorize);
       if (query.ifMissing && 'refused' in outcome && outcome.refused === 'unmet') {
         const { object } = await files('look', key);
+        await cluster.barrier().then(authorize);
         if (object !== null && hasContentOf(object, snapshot)) outcome = object;
       }
       if ('refused' in outcome) throw refusalError(outcome.refused, snapshot, key);
@@ -62,14 +64,16 @@ function checkSource(registry: Registry, snapshot: VolumeRecord, { account }: Ob
       hint: 'take a snapshot of it, and publish that',
     });
   refuseDoubtful(snapshot);
-  authorizePublication(registry, snapshot, account, principal);
+  const volume = snapshot.originId === null ? null : registry.recordById(snapshot.originId);
+  if (!isPublishable(snapshot, volume, account))
+    requireRole(principal, 'admin', `publishing '${snapshot.name}', which may have the data of another account,`);
 }
 
 async function copy(
   files: IndexCaller,
   { id: snapshotId }: VolumeRecord,
   key: ObjectKey,
-  confirm: () => Promise<void>,
+  { tokenId }: Principal,
 ): Promise<Outcome> {
   const { container, object } = await files('look', key);
   if (container === null) return { refused: 'no-container' };
@@ -78,11 +82,10 @@ async function copy(
   const policyRevision = container.configurations?.policy;
   const generation = await files('openGeneration', {});
   try {
-    // The requests above may have waited for a takeover of the index, and the token or the account may have ended.
-    await confirm();
     return await files('copySnapshot', {
       ...key,
       snapshotId,
+      ...(tokenId !== undefined && { publisher: { tokenId, account: key.account, bucket: key.container } }),
       upload: newUploadId(),
       generation,
       conditions: { noneMatch: ['*'] },
@@ -113,6 +116,10 @@ function refusalError(refusal: Refusal, snapshot: VolumeRecord, { account, conta
       return new ArchipelagoError('not-found', `snapshot '${snapshot.name}' has been removed`);
     case 'unmet':
       return new ArchipelagoError('exists', `there is an object ${file} already`, { hint: 'choose another name' });
+    case 'revoked':
+      return new ArchipelagoError('forbidden', `the token has lost the right to create ${file} during the request`, {
+        hint: 'check it with `archipelago whoami`',
+      });
     case 'closed':
     case 'policy-changed':
       return new ArchipelagoError('unavailable', `the creation of ${file} was interrupted`, { hint: 'try again' });

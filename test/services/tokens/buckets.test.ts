@@ -1,11 +1,17 @@
 /** What an `operator` token may do with objects: clone from its buckets, and publish snapshots in them. */
 import { randomBytes } from 'node:crypto';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { localAdmin } from '../../../chaos/sim/local-admin.ts';
+import { fakeClusterAccess, localAdmin } from '../../../chaos/sim/local-admin.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import type { Input } from '../../../src/api/handlers.ts';
-import { ACCOUNT_LABEL, DOUBT_LABEL } from '../../../src/base/index.ts';
+import { type Principal, SOCKET_CLIENT } from '../../../src/api/roles.ts';
+import { ACCOUNT_LABEL, DOUBT_LABEL, silentLog } from '../../../src/base/index.ts';
+import { Dispatcher } from '../../../src/gateway/admin/dispatch.ts';
+import { JobTable } from '../../../src/gateway/admin/job-table.ts';
+import { ROUTES } from '../../../src/gateway/admin/routes.ts';
+import { versionOf } from '../../../src/registry/levels.ts';
 import { holdSnapshot } from '../../../src/services/backups/snapshots.ts';
+import { jobHandlers, jobMethods } from '../../../src/services/jobs/handlers.ts';
 import { adminGate } from '../../../src/services/tokens/gate.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { settle } from '../../objects/support.ts';
@@ -33,8 +39,10 @@ const put = (path: string, body: string, headers: RequestHeaders = {}) =>
 const putStatic = (path: string, ...entries: object[]) =>
   put(`${path}?multipart-manifest=put`, JSON.stringify(entries));
 
-/** Creates a token, and returns a client that the real authenticator has admitted with it. */
-async function operator(fields: Partial<Input<'createToken'>['body']> = {}): Promise<AdminRequest> {
+type TokenFields = Partial<Input<'createToken'>['body']>;
+
+/** Creates a token, and returns the caller that the real authenticator has admitted with it. */
+async function admit(fields: TokenFields = {}): Promise<Principal> {
   const body = { name: 'cinder', role: 'operator', buckets: ['/glance/images'], ...fields } as const;
   const { token } = await cluster.admin.request('createToken', {
     body: { ...body, buckets: [...(body.buckets ?? [])] },
@@ -42,8 +50,11 @@ async function operator(fields: Partial<Input<'createToken'>['body']> = {}): Pro
   const { registry, clock } = cluster;
   const raft = { ...cluster.raft, unappliedCommands: () => [] };
   const { authenticator } = adminGate({ tokenFile: null, registry, raft, clock } as never);
-  return localAdmin(cluster.handlers, undefined, (await authenticator.authenticate(token))!).request;
+  return (await authenticator.authenticate(token))!;
 }
+
+const operator = async (fields?: TokenFields) => localAdmin(cluster.handlers, undefined, await admit(fields)).request;
+const suspend = (user = 'store') => cluster.finish(cluster.admin.request('suspendUser', { account: 'glance', user }));
 
 const clone = (request: AdminRequest, body: Partial<Input<'cloneFile'>['body']> = {}) =>
   request('cloneFile', {
@@ -115,6 +126,46 @@ describe('cloning', () => {
     expect(cluster.registry.isTaken('vm')).toBe(false);
   });
 
+  it('pauses while all admins of the account are suspended, or it has no user', async () => {
+    const request = await operator();
+    const closed = { ...FORBIDDEN, message: expect.stringContaining('is suspended or has no user') };
+    await cluster.addUser('glance:second');
+    await suspend();
+    await clone(request);
+    await suspend('second');
+    await expect(clone(request)).rejects.toMatchObject(closed);
+    await clone(cluster.admin.request);
+    await cluster.admin.request('resumeUser', { account: 'glance', user: 'store' });
+    await clone(request);
+    for (const user of ['store', 'second'])
+      await cluster.finish(cluster.admin.request('removeUser', { account: 'glance', user }));
+    await expect(clone(request)).rejects.toMatchObject(closed);
+  });
+
+  it("lets an operator cancel an operator's job, but not an admin's", async () => {
+    const { clock, registry, raft, calls } = cluster;
+    const table = new JobTable({ node: 'n1', runId: '0123abcd', clock, log: silentLog });
+    const dispatcher = new Dispatcher(cluster.handlers, table, () => [], silentLog);
+    const nodes = { members: () => ['n1'], methods: () => jobMethods(table) };
+    const jobs = jobHandlers(fakeClusterAccess({ clock, registry, propose: raft.propose, ...nodes }), table);
+    const route = ROUTES.find(({ id }) => id === 'cloneFile')!;
+    async function begin(principal: Principal, name: string) {
+      const request = { params: {}, query: {}, body: { file: FILE, name }, headers: { prefer: 'respond-async' } };
+      const reply = { request, raw: { once: vi.fn() }, status: () => ({ headers: vi.fn() }) };
+      const { id } = (await dispatcher.serve(route, principal, request as never, reply as never)) as { id: string };
+      return { id };
+    }
+    const principal = await admit();
+    const { request } = localAdmin(jobs, undefined, principal);
+    const releases = [calls.hold('mapDisk'), calls.hold('mapDisk')];
+    const [ofAdmin, ofOperator] = [await begin(SOCKET_CLIENT, 'first'), await begin(principal, 'second')];
+    await expect(cluster.finish(request('cancelJob', ofAdmin))).rejects.toMatchObject(FORBIDDEN);
+    expect(await cluster.finish(request('cancelJob', ofOperator))).toMatchObject({ cancelledBy: 'cinder' });
+    for (const release of releases) release();
+    while (table.view(ofAdmin.id).state === 'running') await settle();
+    expect(await request('jobInfo', ofAdmin)).toMatchObject({ state: 'done', role: 'admin', result: null });
+  });
+
   it('ends when the account passes to another tenant', async () => {
     const request = await operator();
     expect(await request('whoAmI')).toMatchObject({ buckets: ['/glance/images'], endedBuckets: [], mayPublish: false });
@@ -128,7 +179,7 @@ describe('cloning', () => {
 });
 
 it('refuses a list that could not work', async () => {
-  const invalid: Partial<Input<'createToken'>['body']>[] = [
+  const invalid: TokenFields[] = [
     { role: 'reader' },
     { buckets: [], mayPublish: true },
     ...['/glance/snapshots', 'glance/images', '/glance/images/disk', `/glance/${'x'.repeat(257)}`].map((path) => ({
@@ -148,6 +199,8 @@ describe('publishing', () => {
     await cluster.admin.request('createVolume', { body: { name: `of-${name}`, size: 4096, ...body } });
     await cluster.snapshot(`of-${name}`, name);
   }
+  const hiddenSnapshots = () =>
+    cluster.registry.byIds(cluster.registry.indexes.byTrait.ids('hidden')).filter(({ kind }) => kind === 'snapshot');
   beforeEach(() => addSnapshot('monday'));
 
   it('creates an object that outlives the snapshot, is raw, and never replaces another', async () => {
@@ -177,31 +230,147 @@ describe('publishing', () => {
     await publish(cluster.admin.request, 'foreign');
   });
 
-  it("cannot reach a tenant's data through a clone of its backup's snapshot, which has no account", async () => {
-    await addSnapshot('base', { account: 'other' });
-    await holdSnapshot(cluster.access, cluster.registry.byName('base')!);
-    const cloneOf = (request: AdminRequest, name: string) =>
-      request('cloneSnapshot', { name, body: { name: `from-${name}` } });
-    const request = await operator({ mayPublish: true });
-    await expect(cloneOf(request, 'base')).rejects.toMatchObject(FORBIDDEN);
-    await addSnapshot('foreign', { account: 'other' });
-    for (const name of ['monday', 'foreign']) await cloneOf(request, name);
-    await cloneOf(await operator({ name: 'cloner' }), 'base');
+  describe("a tenant's data without an account", () => {
+    const cloneOf = (name: string) => cluster.admin.request('cloneSnapshot', { name, body: { name: 'copy' } });
+    const setAccount = (name: string, account: string | null) =>
+      cluster.admin.request('labelVolume', { name, body: { [ACCOUNT_LABEL]: account } });
+    const remove = (name: string) => cluster.admin.request('removeVolume', { name, query: { permanent: true } });
+    async function cloneBackupSnapshot(): Promise<void> {
+      await addSnapshot('base', { account: 'other' });
+      await holdSnapshot(cluster.access, cluster.registry.byName('base')!);
+      await cloneOf('base');
+      for (const name of ['base', 'of-base']) await remove(name);
+    }
+    async function restore(isStaged: boolean): Promise<void> {
+      const { access, registry } = cluster;
+      const importer = { node: 'n1', livenessEpoch: access.livenessEpoch()! };
+      const fields = { name: 'copy', importer, createdAt: access.now() };
+      const source = { snapshotId: registry.byName('monday')!.id };
+      const { id } = await (isStaged
+        ? access.propose({ type: 'stageVolume', ...fields, source, hasOrigin: true, image: null })
+        : access.propose({ type: 'create', ...fields, sizeBytes: 4096, blockSizeBytes: 1 << 20, labels: {} }));
+      // A replica of a standby stays hidden, and is cloned as it is.
+      if (isStaged) return expect(registry.byId(id)).not.toHaveProperty('neverHadAccount');
+      const unset = { labels: {}, accountId: null, limits: null, protected: false, restoredFrom: null, lostAt: null };
+      const member = { ...unset, id, name: 'copy', access: [], createdAt: fields.createdAt };
+      await access.propose({ type: 'publishVolumes', members: [member] });
+    }
+
+    it.each<[string, () => Promise<unknown>]>([
+      ["a clone of a backup's snapshot, whose ancestors are gone", cloneBackupSnapshot],
+      [
+        'a clone of a snapshot from before its volume got an account',
+        () => setAccount('of-monday', 'other').then(() => cloneOf('monday')),
+      ],
+      [
+        'a volume that has lost its account',
+        async () => {
+          await cloneOf('monday');
+          for (const account of ['other', null]) await setAccount('copy', account);
+        },
+      ],
+      [
+        'a clone for an account that has been purged',
+        async () => {
+          await cluster.addUser('other:anna');
+          await cluster.admin.request('cloneSnapshot', { name: 'monday', body: { name: 'copy', account: 'other' } });
+          await cluster.finish(cluster.admin.request('purgeAccount', { account: 'other', body: {} }));
+        },
+      ],
+      [
+        "a clone of another account's object",
+        async () => {
+          const path = 'other/private';
+          const upload = { method: 'PUT', path: `${path}/disk`, body: DISK };
+          await cluster.store(await cluster.addUser('other:anna'), { method: 'PUT', path }, upload);
+          const request = await operator({ name: 'cloner', buckets: [`/${path}`] });
+          await clone(request, { file: `/${upload.path}`, name: 'copy', account: null });
+        },
+      ],
+      [
+        'a clone of the hidden snapshot of an object',
+        async () => {
+          await addSnapshot('foreign', { account: 'other' });
+          await publish(cluster.admin.request, 'foreign', '/glance/private/new');
+          const fields = { name: 'copy', sizeBytes: null, createdAt: cluster.access.now() };
+          const snapshotId = hiddenSnapshots()[0]!.id;
+          await cluster.access.propose({ type: 'clone', snapshotId, ...fields });
+        },
+      ],
+      ['a restored volume', () => restore(false)],
+    ])('needs an admin in %s', async (_, createCopy) => {
+      await createCopy();
+      await cluster.snapshot('copy', 'leak');
+      await expect(publish(await operator({ mayPublish: true }), 'leak')).rejects.toMatchObject(FORBIDDEN);
+      await publish(cluster.admin.request, 'leak');
+    });
+
+    it('needs an admin in a clone from level 6', async () => {
+      await start(6);
+      await cloneBackupSnapshot();
+      await cluster.snapshot('copy', 'leak');
+      const node = { name: 'n1', peerId: 'peer', controlAddresses: [], dataAddresses: [] };
+      await cluster.access.propose({ type: 'startNode', ...node, version: versionOf(7) });
+      await cluster.access.propose({ type: 'raiseLevel', level: 7 });
+      await expect(publish(await operator({ mayPublish: true }), 'leak')).rejects.toMatchObject(FORBIDDEN);
+    });
+
+    it('may be in a staged volume', () => restore(true));
   });
 
-  it.each(['token', 'account'])('stops if its %s ends while it waits for the object index', async (what) => {
-    const { admin, calls } = cluster;
+  it("accepts clones of its account's images and of volumes that never had an account, and its account's", async () => {
     const request = await operator({ mayPublish: true });
-    const [before, release] = [calls.count('look'), calls.hold('look')];
-    const publishing = publish(request);
-    while (calls.count('look') === before) await settle();
-    if (what === 'token') await admin.request('removeToken', { name: 'cinder' });
-    else {
-      await cluster.finish(admin.request('purgeAccount', { account: 'glance', body: {} }));
-      await cluster.store(await cluster.addUser('glance:next'), { method: 'PUT', path: 'glance/images' });
-    }
-    release();
-    await expect(publishing).rejects.toMatchObject(FORBIDDEN);
+    await clone(request, { name: 'first', account: null });
+    await cluster.snapshot('first', 'tuesday');
+    await request('cloneSnapshot', { name: 'tuesday', body: { name: 'second', labels: { a: 'b' } } });
+    await cluster.snapshot('second', 'wednesday');
+    await addSnapshot('own', { account: 'glance' });
+    for (const name of ['tuesday', 'wednesday', 'own']) await publish(request, name, `/glance/images/${name}`);
+  });
+
+  it('reports its success to a retry that follows the removal of its token', async () => {
+    const request = await operator({ mayPublish: true });
+    const copySnapshot = cluster.objects.copySnapshot.bind(cluster.objects);
+    vi.spyOn(cluster.objects, 'copySnapshot').mockImplementationOnce(async (copy) => {
+      await copySnapshot(copy);
+      await cluster.admin.request('removeToken', { name: 'cinder' });
+      return copySnapshot(copy);
+    });
+    await publish(request);
+    expect(hiddenSnapshots()).toHaveLength(1);
+  });
+
+  describe.each(['look', 'copySnapshot'])('while it waits for the call %s', (call) => {
+    const removeToken = () => cluster.admin.request('removeToken', { name: 'cinder' });
+    it.each<[string, () => Promise<unknown>, TokenFields?]>([
+      ['its token is removed', removeToken],
+      ["an admin's token is removed", removeToken, { role: 'admin', buckets: [], mayPublish: false }],
+      ['its token is replaced', () => removeToken().then(() => admit({ mayPublish: true }))],
+      ['its token expires', async () => cluster.clock.advance(61_000), { expiresInMs: 60_000 }],
+      ['its account is suspended', () => suspend()],
+      [
+        'its account passes to another tenant',
+        async () => {
+          await cluster.finish(cluster.admin.request('purgeAccount', { account: 'glance', body: {} }));
+          await cluster.store(await cluster.addUser('glance:next'), { method: 'PUT', path: 'glance/images' });
+        },
+      ],
+      [
+        'the volume gets an account',
+        () => cluster.admin.request('labelVolume', { name: 'of-monday', body: { [ACCOUNT_LABEL]: 'other' } }),
+      ],
+    ])('stops if %s', async (_, change, fields) => {
+      const { calls } = cluster;
+      const request = await operator({ mayPublish: true, ...fields });
+      const [before, release] = [calls.count(call), calls.hold(call)];
+      const publishing = publish(request);
+      while (calls.count(call) === before) await settle();
+      await change();
+      release();
+      await expect(publishing).rejects.toMatchObject(FORBIDDEN);
+      expect((await cluster.files('look', { account: 'glance', container: 'images', name: 'new' })).object).toBeNull();
+      expect(hiddenSnapshots()).toEqual([]);
+    });
   });
 
   it('gives a clone the segments, not the snapshot, once the object has become a manifest', async () => {
@@ -214,14 +383,12 @@ describe('publishing', () => {
     expect(await clone(request, { file })).toMatchObject({ size: 4096 });
   });
 
-  it("cannot publish or clone a snapshot without an account after its volume's removal", async () => {
-    await addSnapshot('base', { account: 'other' });
-    await holdSnapshot(cluster.access, cluster.registry.byName('base')!);
+  it("cannot publish a snapshot without an account after its volume's removal", async () => {
     const request = await operator({ mayPublish: true });
-    await request('removeVolume', { name: 'of-base', query: { permanent: true } });
-    await expect(publish(request, 'base')).rejects.toMatchObject(FORBIDDEN);
-    await expect(request('cloneSnapshot', { name: 'base', body: { name: 'copy' } })).rejects.toMatchObject(FORBIDDEN);
-    await publish(cluster.admin.request, 'base');
+    await cluster.admin.request('labelVolume', { name: 'of-monday', body: { [ACCOUNT_LABEL]: 'other' } });
+    await request('removeVolume', { name: 'of-monday', query: { permanent: true } });
+    await expect(publish(request)).rejects.toMatchObject(FORBIDDEN);
+    await publish(cluster.admin.request);
   });
 
   it('refuses a volume, a missing bucket, an invalid name and an exceeded quota', async () => {

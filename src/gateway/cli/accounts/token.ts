@@ -33,7 +33,10 @@ export function addTokenCommands(program: Command, session: CliSession): void {
       new Option('--role <role>', 'what the token may do').choices(ROLES).makeOptionMandatory(),
       new Option('--expires <time>', 'token lifetime, such as 12h or 4w (default: never expires)'),
       repeatable('--bucket <path>', 'let an operator clone from the bucket /ACCOUNT/BUCKET'),
-      new Option('--publish', 'also let it publish snapshots in those buckets, including all that have no account'),
+      new Option(
+        '--publish',
+        'also let it publish snapshots in those buckets, including all that never had an account',
+      ),
     ],
     examples: [
       'token create prometheus --role reader',
