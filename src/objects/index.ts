@@ -67,7 +67,7 @@ export { type Conditions, evaluateConditions, exactTime } from './core/condition
 export type { Metadata } from './core/copies.ts';
 export { MerkleHash } from './core/hashes.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';
-export { HEADER_LIMITS, swiftHeadersProblem } from './core/headers.ts';
+export { EMPTY_VALUE, HEADER_LIMITS, mergeHeaders, swiftHeadersProblem } from './core/headers.ts';
 export type { Identity, ProjectGrant } from './core/identity.ts';
 export type { ObjectKey } from './core/keys.ts';
 export type { AccountLimits, LimitRefusal } from './core/limits.ts';

@@ -1,6 +1,6 @@
 /** The headers that are stored with an object. They are stored with Swift's names, so both protocols see them. */
 
-import type * as core from '../../objects/index.ts';
+import * as core from '../../objects/index.ts';
 import { type HttpResponse, headerText } from '../object-http/exchange.ts';
 import { S3Error } from './errors.ts';
 import { aclInHeaders, isPublicObject } from './grants.ts';
@@ -14,8 +14,6 @@ const STORED_PREFIX = 'x-object-meta-';
 const MAX_USER_METADATA_BYTES = 2048;
 /** With the standard headers. */
 const MAX_METADATA_BYTES = 8192;
-/** The core removes an empty value. HTTP removes the blanks around a value, so a client receives this one as empty. */
-const EMPTY_VALUE = ' ';
 
 export const STANDARD_HEADERS = [
   'cache-control',
@@ -51,7 +49,7 @@ export function parseMetadata(request: WithHeaders): Pick<core.Metadata, 'header
     if (!isUserMetadata && !STANDARD_HEADERS.includes(name)) continue;
     const value = checkValue(name, headerOf(request, name) ?? '');
     if (isUserMetadata) {
-      headers[STORED_PREFIX + checkName(name.slice(PREFIX.length))] = value || EMPTY_VALUE;
+      headers[STORED_PREFIX + checkName(name.slice(PREFIX.length))] = value || core.EMPTY_VALUE;
       userBytes += name.length - PREFIX.length + value.length;
     } else {
       headers[name] = name === 'content-encoding' ? withoutFraming(value) : value;

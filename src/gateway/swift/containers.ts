@@ -39,6 +39,9 @@ export async function handleAccount(request: SwiftRequest, context: core.Request
     'x-account-container-count': account.containers,
     'x-account-object-count': account.objects,
     'x-account-bytes-used': account.bytes,
+    [`x-account-storage-policy-${POLICY}-container-count`]: account.containers,
+    [`x-account-storage-policy-${POLICY}-object-count`]: account.objects,
+    [`x-account-storage-policy-${POLICY}-bytes-used`]: account.bytes,
     'x-timestamp': timestamp(account.createdAtMs),
   };
   if (method === 'HEAD') return empty(204, headers);

@@ -1,6 +1,7 @@
 /** Parses the request headers that are stored with an account, a container or an object. */
 import { ArchipelagoError } from '../../base/index.ts';
 import {
+  EMPTY_VALUE,
   GROUP_HEADER,
   type Headers,
   MANIFEST_HEADER,
@@ -25,6 +26,14 @@ const OBJECT_HEADERS = [
 const ACL_HEADERS = ['x-container-read', 'x-container-write'];
 
 type Level = 'account' | 'container' | 'object';
+
+export const isUserMetadata = (name: string) => name.startsWith('x-object-meta-');
+
+/** As in Swift, an object keeps user metadata that a request sends with an empty value. */
+export function keepEmptyValues(metadata: Headers, headers: HttpRequest['headers']): Headers {
+  const empty = Object.keys(metadata).filter((name) => isUserMetadata(name) && firstHeader(headers, name) === '');
+  return { ...metadata, ...Object.fromEntries(empty.map((name) => [name, EMPTY_VALUE])) };
+}
 
 /** Returns the metadata that a request sets. An empty value removes a header. */
 export function parseMetadata(level: Level, headers: HttpRequest['headers']): Headers {

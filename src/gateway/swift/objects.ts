@@ -7,7 +7,7 @@ import { conditionsOf, decodeName, firstHeader, type HttpResponse, text } from '
 import { rangesOf } from '../object-http/ranges.ts';
 import { hashList, hashmapResponse, putHashmap } from './hashmaps.ts';
 import { deleteLargeObject, download, invalidSegmentsResponse, uploadManifest } from './large-objects.ts';
-import { parseExpiry, parseMetadata } from './metadata.ts';
+import { isUserMetadata, keepEmptyValues, parseExpiry, parseMetadata } from './metadata.ts';
 import {
   ACCOUNT_PREFIX,
   isCopy,
@@ -36,7 +36,7 @@ export async function handleObject(request: SwiftRequest, opened: core.ObjectCon
   if (method === 'PUT') return upload(request, context);
   if (method === 'POST') {
     await core.updateObject(context, () => ({
-      ...changeOf(headers, context.wallMs),
+      ...changeOf(request, context.wallMs),
       conditions: conditionsOf(headers),
       ...(query.has('update') && { isMerge: true }),
     }));
@@ -60,7 +60,7 @@ export function isSmallUpload({ method, headers, query }: SwiftRequest): boolean
 
 async function upload(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const { headers, body, query } = request;
-  const change = changeOf(headers, context.wallMs);
+  const change = changeOf(request, context.wallMs);
   const declaredType = isTrue(firstHeader(headers, 'x-detect-content-type')) ? null : change.contentType;
   const [encoding, length] = [
     firstHeader(headers, 'transfer-encoding')?.toLowerCase(),
@@ -114,6 +114,7 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
   if (keepsAccess && (!isMove || from.account !== to.account))
     return text(400, 'X-Keep-Access needs a move within one account.');
   const keepsPolicy = firstHeader(headers, 'x-keep-policy') === 'true';
+  const isFresh = isTrue(firstHeader(headers, 'x-fresh-metadata'));
   const asManifest = query.get('multipart-manifest') === 'get';
   const { source, ...committed } = await core.copyObject(
     context,
@@ -126,13 +127,15 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
       return {
         conditions: { ...copyTargetConditions(headers), ...(isCreateOnly && { noneMatch: ['*'] }) },
         fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
-        ...changeOf(headers, wallMs),
-        isFresh: isTrue(firstHeader(headers, 'x-fresh-metadata')),
+        ...changeOf(request, wallMs),
+        isFresh,
         range: ranges.length === 1 ? ranges[0]! : null,
       };
     },
   );
+  const metadata = core.mergeHeaders(isFresh ? {} : (source.metadata?.headers ?? {}), metadataOf(request));
   return created(committed, {
+    ...Object.fromEntries(Object.entries(metadata).filter(([name]) => isUserMetadata(name))),
     'x-copied-from': encodeURI(`${from.container}/${from.name}`),
     'x-copied-from-account': encodeURI(`${ACCOUNT_PREFIX}${from.account}`),
     'x-copied-from-last-modified': new Date(source.modifiedAtMs).toUTCString(),
@@ -145,9 +148,16 @@ function guessType(name: string): string {
   return type === 'audio/wav' ? 'audio/x-wav' : type;
 }
 
-function changeOf(headers: SwiftRequest['headers'], wallMs: number) {
-  const contentType = firstHeader(headers, 'content-type') || null;
-  return { headers: parseMetadata('object', headers), contentType, deleteAt: parseExpiry(headers, wallMs) };
+function changeOf(request: SwiftRequest, wallMs: number) {
+  const contentType = firstHeader(request.headers, 'content-type') || null;
+  return { headers: metadataOf(request), contentType, deleteAt: parseExpiry(request.headers, wallMs) };
+}
+
+/** In the merge and the move of Pithos, an empty value removes an entry. */
+function metadataOf({ method, headers, query }: SwiftRequest): core.Headers {
+  const metadata = parseMetadata('object', headers);
+  const isPithos = query.has('update') || method === 'MOVE' || headers['x-move-from'] !== undefined;
+  return isPithos ? metadata : keepEmptyValues(metadata, headers);
 }
 
 function created(committed: core.Committed, headers: HttpResponse['headers'] = {}): HttpResponse {

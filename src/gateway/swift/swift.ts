@@ -68,7 +68,7 @@ export class Swift implements http.ProtocolHandler {
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
-    const id = `tx${randomUUID().replaceAll('-', '')}`;
+    const id = newTransactionId(this.core.clock.wallMs());
     const client: Client = { core: core.coreForRequest(this.core, request.keepAlive), user: null, keyName: undefined };
     const routed = this.route(request, client);
     const response = await (request.method === 'GET' ? routed.then(http.prefetch) : routed).catch(errorResponse);
@@ -262,4 +262,10 @@ function dispatch(request: SwiftRequest, context: core.RequestContext): Promise<
   if (container === null) return handleAccount(request, context);
   if (name === null) return handleContainer(request, { ...context, resource: { account, container, name } });
   return handleVersions(request, { ...context, resource: { account, container, name } }, handleObject);
+}
+
+/** Swift's format, which clients check: 21 random hexadecimal digits, and the time in seconds. */
+function newTransactionId(wallMs: number): string {
+  const seconds = Math.floor(wallMs / 1000);
+  return `tx${randomUUID().replaceAll('-', '').slice(0, 21)}-${seconds.toString(16).padStart(10, '0')}`;
 }

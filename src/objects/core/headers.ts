@@ -6,6 +6,9 @@ export const HEADER_LIMITS = { count: 90, nameBytes: 128, valueBytes: 256, bytes
 /** Matches user metadata, such as `x-object-meta-colour`. */
 const USER_METADATA = /^x-(account|container|object)-meta-(.*)$/;
 
+/** Stores an empty value. HTTP removes the blanks around a value, so a client receives this one as empty. */
+export const EMPTY_VALUE = ' ';
+
 /** Applies changes to headers. An empty value removes a header. */
 export function mergeHeaders(before: Headers, changes: Headers): Headers {
   return Object.fromEntries(Object.entries({ ...before, ...changes }).filter(([, value]) => value !== ''));

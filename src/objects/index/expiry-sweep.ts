@@ -1,8 +1,11 @@
 /** Removes the objects whose expiry time has passed. */
-import { EXPIRIES, expiriesFrom, parseExpiryKey } from '../core/keys.ts';
+import { EXPIRIES, expiriesFrom, type ObjectKey, parseExpiryKey } from '../core/keys.ts';
 import type { MaintenanceTask } from './maintenance.ts';
 import type { ObjectService } from './object-service.ts';
 import { replaceObject } from './replace-object.ts';
+
+/** A larger backlog is left to the periodic sweep. */
+const MAX_SCANNED_FOR_CONTAINER = 1000;
 
 export class ExpirySweep {
   readonly task: MaintenanceTask;
@@ -17,11 +20,25 @@ export class ExpirySweep {
 
   /** Removes up to `limit` objects. Returns true if the pass has more. */
   async sweep(limit: number): Promise<boolean> {
-    const to = expiriesFrom(Math.floor(this.service.options.clock.wallMs() / 1000) + 1);
-    const { entries, next } = await this.task.scan({ from: this.cursor, to, limit });
+    const { entries, next } = await this.scanDue(this.cursor, limit);
     await this.task.each(entries, ({ key }) => this.expire(key));
     this.cursor = next ?? EXPIRIES;
     return next !== null;
+  }
+
+  /** No listing shows expired objects, so they must not prevent the removal of their container. */
+  async sweepContainer({ account, container }: Omit<ObjectKey, 'name'>): Promise<void> {
+    const { entries } = await this.scanDue(EXPIRIES, MAX_SCANNED_FOR_CONTAINER);
+    const own = entries.filter(({ key }) => {
+      const { place } = parseExpiryKey(key);
+      return place.account === account && place.container === container;
+    });
+    await this.task.each(own, ({ key }) => this.expire(key));
+  }
+
+  private scanDue(from: Uint8Array, limit: number) {
+    const to = expiriesFrom(Math.floor(this.service.options.clock.wallMs() / 1000) + 1);
+    return this.task.scan({ from, to, limit });
   }
 
   private expire(key: Uint8Array): Promise<void> {

@@ -273,7 +273,8 @@ export class ObjectService implements ObjectCalls {
     return this.steps.run(attempt, containerKeys(request), (step) => changeContainer(step, this.clock, request));
   }
 
-  removeContainer(request: Request<'removeContainer'>, attempt: Attempt | null = null) {
+  async removeContainer(request: Request<'removeContainer'>, attempt: Attempt | null = null) {
+    await this.expiry.sweepContainer(request);
     return this.multipart.removeContainer(request, () =>
       this.shares.removeContainer(request, attempt, (step) => removeContainer(step, this.clock, request)),
     );

@@ -59,7 +59,7 @@ it('has one line for each request, including denied and aborted ones', async () 
   const [stored, denied, aborted] = await entries(3);
   expect(stored).toEqual({
     time: '2026-01-31T00:00:00.000Z',
-    requestId: /X-Trans-Id: (\w+)/.exec(response)?.[1],
+    requestId: /X-Trans-Id: (tx[\da-f]{21}-[\da-f]{10})/.exec(response)?.[1],
     client: '127.0.0.1',
     user: 'demo:anna',
     method: 'PUT',

@@ -134,3 +134,39 @@ it('an expiry is a whole number of seconds in the future', async () => {
   expect(await upload({ 'x-delete-at': `${now + 9}` })).toBe(201);
   expect((await send('HEAD', 'demo/box/new')).headers['x-delete-at']).toBe(`${now + 9}`);
 });
+
+it('a container with only expired objects can be removed before the sweep', async () => {
+  for (const [name, seconds] of Object.entries({ early: '5', late: '9' }))
+    await send('PUT', `demo/empty/${name}`, { headers: { 'x-delete-after': seconds }, body: '' });
+  tenants.clock.advance(5000);
+  expect((await send('DELETE', 'demo/empty')).status).toBe(409);
+  expect((await send('HEAD', 'demo/empty/late')).status).toBe(200);
+  tenants.clock.advance(4000);
+  expect((await send('DELETE', 'demo/empty')).status).toBe(204);
+});
+
+describe('user metadata', () => {
+  const valuesOf = (headers: Record<string, unknown>) => ['a', 'b'].map((key) => headers[`x-object-meta-${key}`]);
+  const stored = async (name: string) => valuesOf((await send('HEAD', `demo/box/${name}`)).headers);
+
+  beforeEach(async () => {
+    await send('PUT', 'demo/box/new', { headers: { 'x-object-meta-a': '', 'x-object-meta-b': '2' }, body: '' });
+  });
+
+  it('keeps an empty value, except in a merge', async () => {
+    expect(await stored('new')).toEqual([' ', '2']);
+    await send('POST', 'demo/box/new', { headers: { 'x-remove-object-meta-a': 'x', 'x-object-meta-b': '' } });
+    expect(await stored('new')).toEqual([undefined, ' ']);
+    await send('POST', 'demo/box/new?update', { headers: { 'x-object-meta-b': '' } });
+    expect(await stored('new')).toEqual([undefined, undefined]);
+  });
+
+  it.each([
+    ['false', ['1', '2']],
+    ['true', ['1', undefined]],
+  ])('of a copy is in its response, with X-Fresh-Metadata: %s', async (isFresh, values) => {
+    const headers = { destination: 'box/copy', 'x-object-meta-a': '1', 'x-fresh-metadata': isFresh };
+    expect(valuesOf((await send('COPY', 'demo/box/new', { headers })).headers)).toEqual(values);
+    expect(await stored('copy')).toEqual(values);
+  });
+});

@@ -181,7 +181,14 @@ describe('reading', () => {
     const anna = await signedIn('demo:anna');
     expect(await ask('GET', '/v1/AUTH_demo', anna)).toMatchObject({
       body: 'box\n',
-      headers: { 'x-account-container-count': 1, 'x-account-object-count': 2, 'x-account-bytes-used': 40 },
+      headers: {
+        'x-account-container-count': 1,
+        'x-account-object-count': 2,
+        'x-account-bytes-used': 40,
+        'x-account-storage-policy-default-container-count': 1,
+        'x-account-storage-policy-default-object-count': 2,
+        'x-account-storage-policy-default-bytes-used': 40,
+      },
     });
     expect(await ask('GET', '/v1/AUTH_demo/box/?prefix=x', anna)).toMatchObject({
       status: 200,
