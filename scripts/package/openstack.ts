@@ -45,6 +45,7 @@ function collectFiles(root: string, metadataDirectory: string, version: string):
   const sources = globSync('archipelago_openstack/**/{*.py,py.typed}', { cwd: join(root, 'openstack') }).sort();
   return new Map([
     ...sources.map((path) => [path, read(path)] as const),
+    ['cinder/backup/drivers/archipelago.py', read('cinder_backup_archipelago.py')],
     ['nova/virt/archipelago.py', read('nova_virt_archipelago.py')],
     [`${metadataDirectory}/METADATA`, Buffer.from(read('METADATA').toString().replace('@VERSION@', version))],
     [`${metadataDirectory}/entry_points.txt`, Buffer.from(ENTRY_POINTS)],

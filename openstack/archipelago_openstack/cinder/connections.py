@@ -11,7 +11,7 @@ Cinder writes that database after the driver has returned, which leaves three ra
 - A repeated detach may still run when its attachment is gone, and must not take a new one with an equal connector for
   it. A detach therefore reads the candidates first, and counts all attachments as in use if one of those is gone.
 
-One process serves a backend, so this state is kept in memory.
+One process serves a backend, so this state is kept in memory. Its start closes the opens that a crash has left.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from cinder import context, objects
+from cinder import context, db, objects
 from oslo_concurrency import lockutils
 
 from archipelago_openstack import PROTOCOL
@@ -52,7 +52,7 @@ class Connections:
         """`is_recorded` is false for the driver's own connections, which never get an attachment."""
         host = connector["host"]
         node = self._host_nodes.get(host.lower()) or self._api.get("hosts", host, "node")["node"]
-        entry = self._volumes.get(volume)
+        entry, is_read_only = self._volumes.get(volume), _is_read_only(volume.id)
         with _lock(volume.id):
             attachments = self._read_attachments(volume.id)
             self._close_deferred(volume.id, attachments)
@@ -67,7 +67,8 @@ class Connections:
             reserved = {each.id for each in attachments if not each.connector}
             if reserved and is_recorded:
                 self._unrecorded[volume.id] = (reserved, time.monotonic() + RECORDING_SECONDS)
-        return self._describe(view["guestExport"], node=node, reconnect_seconds=view["reconnectSeconds"], discard=True)
+        details = {"node": node, "reconnect_seconds": view["reconnectSeconds"], "read_only": is_read_only}
+        return self._describe(view["guestExport"], discard=True, **details)
 
     def attach_snapshot(self, snapshot: Entry) -> dict[str, Any]:
         """A snapshot is read-only, and needs no open."""
@@ -100,6 +101,24 @@ class Connections:
                     self._close_deferred(volume_id, self._read_attachments(volume_id))
             except ArchipelagoError as error:
                 LOG.warning("Cannot close the unused opens of volume %s yet: %s", volume_id, error)
+
+    def close_abandoned(self, backend: str) -> None:
+        """An open with a client stays, because the database may have been restored to an earlier state."""
+        records = objects.VolumeList.get_all_by_host(context.get_admin_context(), backend)
+        opened = {row["name"] for row in self._volumes.list(kind="volume", state="open", fields="name")}
+        hosts = self._read_hosts()
+        for volume in records:
+            if volume.name in opened and not _may_be_copied(volume):
+                self._close_idle(volume, hosts)
+
+    def _close_idle(self, volume: Any, hosts: Mapping[str, set[str]]) -> None:
+        view = self._api.get("volumes", volume.name)
+        attachments = [each for each in _list_attachments(volume.id) if each.connector or each.attach_time]
+        used = [_nodes_of(each, hosts) for each in attachments]
+        # An attachment of Cinder's old API may lack its host.
+        if all(used):
+            busy = {client["node"] for client in view["attached"]} | set(view.get("unresponsiveNodes", []))
+            self._close(self._volumes.entry_of(view), set(view["hold"]["sticky"]).difference(busy, *used))
 
     def _describe(self, export: str, **details: object) -> dict[str, Any]:
         return {"driver_volume_type": PROTOCOL, "data": {"socket": self._socket, "export": export, **details}}
@@ -157,6 +176,17 @@ class Connections:
 
 def _lock(volume_id: str) -> Any:
     return lockutils.lock(f"archipelago-connections-{volume_id}", do_log=False)
+
+
+def _is_read_only(volume_id: str) -> bool:
+    """Cinder's own `access_mode` ignores this flag in the request of a tenant, whose volume object lacks it."""
+    return bool(db.volume_admin_metadata_get(context.get_admin_context(), volume_id).get("readonly") == "True")
+
+
+def _may_be_copied(volume: Any) -> bool:
+    """cinder-backup, and the migration of another backend, connect without an attachment."""
+    is_migrating = volume.migration_status not in (None, "success", "error")
+    return is_migrating or volume.status in ("backing-up", "restoring-backup")
 
 
 def _list_attachments(volume_id: str) -> list[Any]:

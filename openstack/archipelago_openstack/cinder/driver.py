@@ -66,6 +66,8 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
             raise ArchipelagoError("conflict", message, "upgrade it, and run `archipelago cluster upgrade --finish`")
         if self._api.get("whoami")["role"] == "reader":
             raise ArchipelagoError("forbidden", "the token in archipelago_token_file must have the role operator")
+        # Cinder sends no request before this method has returned.
+        self._connections.close_abandoned(self.host)
 
     def _update_volume_stats(self) -> None:
         stats = {
@@ -199,6 +201,12 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
     def remove_export(self, context: Any, volume: Any) -> None:
         """`terminate_connection` has ended the host's access."""
 
+    def create_export_snapshot(self, context: Any, snapshot: Any, connector: Any) -> None:
+        """Every node exports every snapshot."""
+
+    def remove_export_snapshot(self, context: Any, snapshot: Any) -> None:
+        """A snapshot has no open to close."""
+
     # Images
 
     @cinder_errors()
@@ -218,7 +226,19 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
     def copy_volume_to_image(self, context: Any, volume: Any, image_service: Any, image_meta: dict[str, Any]) -> None:
         self._images.upload(context, volume, image_service, image_meta)
 
-    # Groups. For the other group operations, Cinder calls the methods above for each member.
+    # Groups. Cinder has generic versions of these methods, but not for the groups of its older consistency group API.
+
+    def create_group(self, context: Any, group: Any) -> dict[str, str]:
+        return {"status": "available"}
+
+    def update_group(self, context: Any, group: Any, add_volumes: Any = None, remove_volumes: Any = None) -> Any:
+        return None, None, None
+
+    def delete_group(self, context: Any, group: Any, volumes: Any) -> tuple[Any, Any]:
+        return groups.delete_members(volumes, self.delete_volume)
+
+    def delete_group_snapshot(self, context: Any, group_snapshot: Any, snapshots: Any) -> tuple[Any, Any]:
+        return groups.delete_members(snapshots, self.delete_snapshot)
 
     @cinder_errors()
     def create_group_snapshot(self, context: Any, group_snapshot: Any, snapshots: Any) -> tuple[Any, Any]:

@@ -27,6 +27,13 @@ def inspect(volumes: Volumes, record: Any, reference: Mapping[str, str]) -> Any:
     ref = reference.get("source-name") or ("source-id" in reference and f"id:{reference['source-id']}")
     if not ref:
         raise refuse("it needs source-name or source-id")
+    if isinstance(record, objects.Snapshot) and "source-name" in reference and "@" not in ref:
+        # A snapshot keeps the name that its volume had at the time.
+        rows = volumes.list(origin=volumes.get(record.volume).ref, kind="snapshot", fields="name")
+        matches = [row["name"] for row in rows if row["name"].endswith(f"@{ref}")]
+        if len(matches) > 1:
+            raise refuse(f"it matches {' and '.join(matches)}")
+        ref = matches[0] if matches else f"{record.volume_name}@{ref}"
     # A repetition finds the entry under its new name.
     taken = volumes.find(record)
     try:

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import logging
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from cinder import exception
 
 from archipelago_openstack.cinder.volumes import TEMPORARY_SUFFIX, Entry, Volumes, group_suffix
+
+LOG = logging.getLogger(__name__)
 
 MAX_VOLUMES = 32
 
@@ -42,6 +45,21 @@ def clone_group(volumes: Volumes, group: Any, members: Sequence[Any], sources: S
     finally:
         for snapshot in snapshots:
             volumes.remove(snapshot.ref, permanent=True)
+
+
+def delete_members(members: Sequence[Any], delete: Callable[[Any], None]) -> tuple[dict[str, str], list[Any]]:
+    """Returns the updates of the group and its members. Cinder itself would drop the record of a busy member."""
+    updates = []
+    for member in members:
+        try:
+            delete(member)
+        except exception.CinderException as error:
+            LOG.error("Cannot delete %s with its group: %s", member.name, error)
+            is_busy = isinstance(error, (exception.VolumeIsBusy, exception.SnapshotIsBusy))
+            updates.append({"id": member.id, "status": "available" if is_busy else "error_deleting"})
+        else:
+            updates.append({"id": member.id, "status": "deleted"})
+    return {"status": "deleted" if all(each["status"] == "deleted" for each in updates) else "error"}, updates
 
 
 def _take_snapshots(volumes: Volumes, members: Sequence[Any], suffix: str) -> list[Entry]:

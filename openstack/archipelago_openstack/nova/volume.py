@@ -29,6 +29,7 @@ class VolumeDriver(volume.LibvirtBaseVolumeDriver):  # type: ignore[misc]
         disk = super().get_config(connection_info, disk_info)
         disk.source_type, disk.source_protocol, disk.source_name = "network", "nbd", data["export"]
         disk.socket_source = SocketSource(data["socket"], str(data["reconnect_seconds"]))
+        disk.readonly = disk.readonly or data.get("read_only", False)
         return disk
 
     def extend_volume(self, connection_info: dict[str, Any], instance: Any, requested_size: int) -> int:

@@ -16,8 +16,16 @@ const EXAMPLE = 'for example https://node1.example.org:7440';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Throws `invalid-argument` for unusable settings. `warn` is called if the token would be sent in clear text. */
-export function remoteEndpoint(env: Environment, clock: Clock, warn: (message: string) => void): Endpoint {
+/**
+ * Throws `invalid-argument` for unusable settings. `warn` is called if the token would be sent in clear text.
+ * `authorities` replaces those of Node.js.
+ */
+export function remoteEndpoint(
+  env: Environment,
+  clock: Clock,
+  warn: (message: string) => void,
+  authorities?: string[],
+): Endpoint {
   const url = parseUrl(env['ARCHIPELAGO_URL'] ?? '');
   const token = readToken(env);
   const isTls = url.protocol === 'https:';
@@ -27,7 +35,7 @@ export function remoteEndpoint(env: Environment, clock: Clock, warn: (message: s
   const address = url.origin + prefix;
   if (!isTls && !isLoopback(host)) warn(`the token is sent to ${address} in clear text; use https://`);
   // Verification is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot disable it.
-  const tls = isTls ? { rejectUnauthorized: true, ...readAuthorities(env) } : {};
+  const tls = isTls ? { rejectUnauthorized: true, ca: readAuthorities(env) ?? authorities } : {};
   const send = isTls ? process.getBuiltinModule('node:https').request : httpRequest;
   const connectErrors = new WeakSet<Error>();
   return {
@@ -84,11 +92,11 @@ function readToken(env: Environment): string {
 }
 
 /** The authorities of ARCHIPELAGO_CA_FILE replace the default ones, which include NODE_EXTRA_CA_CERTS. */
-function readAuthorities(env: Environment): { ca?: string } {
+function readAuthorities(env: Environment): string | undefined {
   const file = env['ARCHIPELAGO_CA_FILE'];
-  if (!file) return {};
+  if (!file) return undefined;
   const ca = readSetting('ARCHIPELAGO_CA_FILE', file);
-  if (/-----BEGIN (TRUSTED )?CERTIFICATE-----/.test(ca)) return { ca };
+  if (/-----BEGIN (TRUSTED )?CERTIFICATE-----/.test(ca)) return ca;
   throw invalid('the file in ARCHIPELAGO_CA_FILE contains no certificate', 'it must be in PEM format');
 }
 

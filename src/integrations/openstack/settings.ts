@@ -7,8 +7,8 @@ export type Service = (typeof SERVICES)[number];
 /** The values of options, by section. */
 export type Sections = Record<string, Record<string, string>>;
 
-export const PYTHON_PACKAGE = 'archipelago_openstack';
-export const VOLUME_DRIVER = `${PYTHON_PACKAGE}.cinder.ArchipelagoDriver`;
+export const VOLUME_DRIVER = 'archipelago_openstack.cinder.ArchipelagoDriver';
+export const BACKUP_MODULE = 'cinder.backup.drivers.archipelago';
 export const COMPUTE_DRIVER = 'archipelago.LibvirtDriver';
 /** The type of Glance's store. It is also the suggested name of the backends. */
 export const STORE_TYPE = 'archipelago';
@@ -54,7 +54,7 @@ const SETTINGS: Readonly<Record<Service, (deployment: Deployment) => Omit<Servic
       notes: [
         ...access,
         `If Cinder has other backends, add ${STORE_TYPE} to enabled_backends instead of replacing them.`,
-        `For cinder-backup, set backup_driver to a class of ${PYTHON_PACKAGE}.backup, such as S3BackupDriver.`,
+        `For cinder-backup, set backup_driver to a class of ${BACKUP_MODULE}, such as S3BackupDriver.`,
       ],
       sections: {
         DEFAULT: { enabled_backends: STORE_TYPE },
@@ -81,6 +81,7 @@ const SETTINGS: Readonly<Record<Service, (deployment: Deployment) => Omit<Servic
       notes: [
         `Write the key of ${account}:${user} to ${keyFile}, which only Glance's user may read.`,
         `If Glance has other stores, add ${STORE_TYPE}:${STORE_TYPE} to enabled_backends instead of replacing them.`,
+        'A store in [glance_store] stays readable only if you add it too, as old:TYPE, with its options in [old].',
       ],
       sections: {
         DEFAULT: { enabled_backends: `${STORE_TYPE}:${STORE_TYPE}`, show_image_direct_url: 'false' },

@@ -1,6 +1,7 @@
 /** Checks of the settings of Cinder, Nova and Glance on this host. They apply only where a file names our drivers. */
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { getCACertificates } from 'node:tls';
 import { AdminClient } from '../../api/client/client.ts';
 import { remoteEndpoint } from '../../api/client/remote.ts';
 import type { Finding } from '../../api/host/doctor.ts';
@@ -9,10 +10,10 @@ import { ArchipelagoError, type Clock, FEATURES, isSystemError, pathExists, supp
 import { NBD_ALIAS } from '../../daemon/nbd-alias.ts';
 import { isTrue, parseIni, parseList } from '../../integrations/openstack/ini.ts';
 import {
+  BACKUP_MODULE,
   COMPUTE_DRIVER,
   CONFIG_FILES,
   isSocketPath,
-  PYTHON_PACKAGE,
   SERVICES,
   type Sections,
   type Service,
@@ -65,6 +66,7 @@ export async function checkOpenStack(clock: Clock, host = THIS_HOST): Promise<Fi
   const stores = storesOf(glance, STORE_TYPE);
   for (const name of backends) findings.push(...(await checkBackend(cinder, name, host, clock)));
   for (const name of stores) findings.push(...checkStore(name, glance[name.toLowerCase()] ?? {}));
+  if (stores.length > 0) findings.push(...checkFormerStores(glance));
   if (backends.length > 0) findings.push(...checkBackupDriver(cinder));
   if (backends.length + stores.length > 0) findings.push(...checkLocations(glance));
   return [...findings, ...checkNova(files.nova, host)];
@@ -112,7 +114,7 @@ async function checkBackend(cinder: Sections, name: string, host: Host, clock: C
   return [...findings, ...new Map(results.flat().map((each) => [each.finding, each])).values()];
 }
 
-/** Connects as the driver does, with its token. */
+/** Connects as the driver does, with its token and the authorities of the system. */
 async function checkApi(subject: string, address: string, options: Options, clock: Clock): Promise<Finding[]> {
   const findings: Finding[] = [];
   const env = {
@@ -123,7 +125,7 @@ async function checkApi(subject: string, address: string, options: Options, cloc
   const warn = () =>
     findings.push(warning(CHECK, `${subject} uses ${address}.`, 'Its token is sent in clear text.', 'Use https://.'));
   try {
-    const endpoint = isSocketPath(address) ? address : remoteEndpoint(env, clock, warn);
+    const endpoint = isSocketPath(address) ? address : remoteEndpoint(env, clock, warn, getCACertificates('system'));
     const { request } = new AdminClient(endpoint, clock, { timeoutMs: RESPONSE_TIMEOUT_MS });
     const [{ role, buckets = [], mayPublish }, { level }] = await Promise.all([
       request('whoAmI'),
@@ -165,8 +167,8 @@ async function checkApi(subject: string, address: string, options: Options, cloc
 /** Only the package's own classes register the connector with which cinder-backup reads a volume. */
 function checkBackupDriver(cinder: Sections): Finding[] {
   const driver = cinder['DEFAULT']?.['backup_driver'];
-  if (!driver || driver.startsWith(`${PYTHON_PACKAGE}.`)) return [];
-  const remedy = `Set it to the class of the same name in ${PYTHON_PACKAGE}.backup.`;
+  if (!driver || driver.startsWith(`${BACKUP_MODULE}.`)) return [];
+  const remedy = `Set it to the class of the same name in ${BACKUP_MODULE}.`;
   return [warning(CHECK, `Cinder's backup_driver is ${driver}.`, 'cinder-backup cannot attach our volumes.', remedy)];
 }
 
@@ -185,6 +187,31 @@ function checkStore(name: string, options: Options): Finding[] {
     ...missing.map((key) => error(CHECK, `${subject} lacks ${key}.`, NO_IMAGES, seeConfig('glance'))),
     ...checkSecret('glance', subject, options, 'archipelago_store_key_file'),
   ];
+}
+
+/** With `enabled_backends`, Glance ignores the stores of `[glance_store]`, although it still lists their images. */
+function checkFormerStores(glance: Sections): Finding[] {
+  const { stores, filesystem_store_datadir: directory } = glance['glance_store'] ?? {};
+  const types = parseList(stores).filter((type) => type !== 'file' && type !== 'http');
+  if (exists(directory) && mayHaveFiles(directory)) types.push('file');
+  return types
+    .filter((type) => storesOf(glance, type).length === 0)
+    .map((type) =>
+      warning(
+        CHECK,
+        `Glance's former ${type} store is not in enabled_backends.`,
+        'Glance cannot serve the images in it.',
+        `Add old:${type} to enabled_backends, and copy the store's options from [glance_store] to [old].`,
+      ),
+    );
+}
+
+function mayHaveFiles(directory: string): boolean {
+  try {
+    return readdirSync(directory).length > 0;
+  } catch {
+    return true;
+  }
 }
 
 /** Cloning needs no location, because Cinder derives the object's name from the image's id. */

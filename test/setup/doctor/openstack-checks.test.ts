@@ -71,6 +71,21 @@ it('finds nothing without OpenStack, with other drivers, or with the printed set
   expect(await check()).toEqual([]);
 });
 
+it("warns if Glance's former store has images and is no longer enabled", async () => {
+  applySettings();
+  mkdirSync(join(etc, 'images'));
+  const former = `[glance_store]\nfilesystem_store_datadir = ${etc}/images\n`;
+  override('glance', former)();
+  expect(await check()).toEqual([]);
+  write('images/one', '');
+  expect(await check()).toEqual(["warning: Glance's former file store is not in enabled_backends."]);
+  override(
+    'glance',
+    `${former}stores = file,http,rbd\n[DEFAULT]\nenabled_backends = archipelago:archipelago,old:file`,
+  )();
+  expect(await check()).toEqual(["warning: Glance's former rbd store is not in enabled_backends."]);
+});
+
 it('suggests no token that may publish for the printed settings, which do not need it', async () => {
   applySettings();
   respond({ buckets: [] })();

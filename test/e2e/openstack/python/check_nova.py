@@ -38,6 +38,12 @@ class Nova(unittest.TestCase):
                 ],
             )
 
+    def test_a_read_only_volume_overrides_the_access_mode(self):
+        for is_read_only in True, False:
+            connection = {**CONNECTION, "data": {**DATA, "access_mode": "rw", "read_only": is_read_only}}
+            disk = self.volumes.get_config(connection, {"type": "disk", "dev": "vdb", "bus": "virtio"})
+            self.assertIs(disk.readonly, is_read_only)
+
     def test_other_disks_are_unchanged(self):
         disk = config.LibvirtConfigGuestDisk()
         source = "<source protocol='nbd'><host name='a' port='1'/></source>"

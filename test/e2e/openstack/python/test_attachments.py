@@ -7,7 +7,7 @@ from unittest import mock
 import eventlet
 from archipelago_openstack.disk import Disk
 from archipelago_openstack.errors import ArchipelagoError
-from cinder import exception, objects
+from cinder import context, exception, objects
 from cinder_services import CinderTest
 from eventlet.event import Event
 
@@ -161,6 +161,29 @@ class Attachments(CinderTest):
         self.driver.initialize_connection(volume, {"host": "compute2"})
         self.delete(volume)
         self.assertEqual(names(search=volume.name), [])
+
+    def test_a_start_closes_only_the_idle_opens_that_no_attachment_uses(self):
+        lost, shared, backed_up, hostless = (self.create_shared() for _ in range(4))
+        self.api.attachment_create(self.context, self.reload(lost), str(uuid.uuid4()))
+        self.attach(shared, "compute3")
+        backed_up.status = "backing-up"
+        backed_up.save()
+        self.api.attach(self.context, hostless, str(uuid.uuid4()), None, "/dev/vdb", "rw")
+        volumes = [lost, shared, backed_up, hostless, self.create()]
+        exports = [self.driver.initialize_connection(each, {"host": "compute2"})["data"]["export"] for each in volumes]
+        with Disk(socket_of("n2"), exports[-1]) as guest:
+            self.driver.check_for_setup_error()
+            guest.write(b"alive")
+        self.assertEqual([open_nodes(each) for each in volumes], [[], ["n3"], ["n2"], ["n2"], ["n2"]])
+
+    def test_marks_a_read_only_volume_for_a_tenant_too(self):
+        volume, tenant = self.create(), context.RequestContext("user", "project", roles=["member", "reader"])
+        for is_read_only in True, False:
+            self.api.update_readonly_flag(self.context, self.reload(volume), is_read_only)
+            connection = self.driver.initialize_connection(
+                objects.Volume.get_by_id(tenant, volume.id), {"host": "alias"}
+            )
+            self.assertIs(connection["data"]["read_only"], is_read_only)
 
     def test_exports_a_snapshot_for_backups(self):
         data = self.driver.initialize_connection_snapshot(self.snapshot(self.create()), {"host": "any"})["data"]

@@ -14,11 +14,11 @@ from cluster import DATA, cli, names, show
 
 class Crash(CinderTest):
     def test_leaves_no_volume_and_no_open(self):
-        project, created = str(uuid.uuid4()), []
+        project, type_id, created = str(uuid.uuid4()), self.create_type().id, []
 
         def use_volume(number):
-            fields = {"_name_id": None, "size": 1, "volume_type_id": None, "provider_id": None}
-            volume = objects.Volume(id=str(uuid.uuid4()), project_id=project, **fields)
+            volume = objects.Volume(self.context, project_id=project, size=1, volume_type_id=type_id)
+            volume.create()
             connector = {"host": f"compute{2 + number % 2}"}
             volume.update(self.driver.create_volume(volume))
             created.append(volume)

@@ -118,6 +118,28 @@ class Volumes(CinderTest):
         self.assertEqual((read(target.name, 5 * MIB, 5), read(target.name, 900 * MIB, 5)), (b"saved", bytes(5)))
         self.assertEqual(show(target.name)["hold"]["nodes"], [])
 
+    def test_backs_up_a_snapshot_without_a_clone(self):
+        volume, target = self.create(), self.create()
+        write(volume.name, 0, b"saved")
+        snapshot = self.snapshot(volume)
+        write(volume.name, 0, b"later")
+        with mock.patch.object(self.driver, "backup_use_temp_snapshot", lambda: True):
+            backup = self.backups.create(self.context, None, None, volume.id, None, snapshot_id=snapshot.id)
+            self.settle(backup)
+        self.backups.restore(self.context, backup.id, target.id)
+        self.assertEqual(read(self.settle(target).name, 0, 5), b"saved")
+
+    def test_restores_the_zeros_of_an_incremental_backup_to_a_new_volume(self):
+        volume = self.create()
+        for data in b"early", bytes(5):
+            write(volume.name, 0, data)
+            is_incremental = not any(data)
+            backup = self.settle(self.backups.create(self.context, None, None, volume.id, None, is_incremental))
+            self.settle(volume)
+        restored = self.backups.restore(self.context, backup.id)
+        self.settle(backup)
+        self.assertEqual(read(f"volume-{restored['volume_id']}", 0, 5), bytes(5))
+
 
 class Types(CinderTest):
     def test_limits_follow_the_type_and_the_size(self):
@@ -183,6 +205,19 @@ class Groups(CinderTest):
     def test_generic(self):
         self.check_group(False)
 
+    def test_a_group_of_the_older_api_keeps_the_record_of_a_protected_volume(self):
+        volume_type, group_type = self.create_type(), group_types.get_default_cgsnapshot_type()
+        group = self.settle(self.groups.create(self.context, None, None, group_type["id"], [volume_type.id]))
+        kept, other = (self.create(volume_type=volume_type, group=group) for _ in range(2))
+        admin.post("volumes", kept.name, "protect")
+        self.groups.delete(self.context, self.settle(group), delete_volumes=True)
+        group = self.settle(group, "error")
+        self.assertEqual((self.reload(kept).status, names(search=other.name)), ("available", []))
+        admin.post("volumes", kept.name, "unprotect")
+        self.groups.delete(self.context, group, delete_volumes=True)
+        self.await_removal(group)
+        self.assertEqual(names(search=kept.name), [])
+
 
 class Existing(CinderTest):
     def manage(self, name, status="available"):
@@ -219,6 +254,14 @@ class Existing(CinderTest):
         self.delete(volume, unmanage_only=True)
         self.assertEqual(show(volume.name)["labels"], {})
         self.assertEqual(len(names(search=volume.name)), 2)
+
+    def test_manages_a_snapshot_by_its_suffix(self):
+        name = str(uuid.uuid4())
+        admin.post("volumes", body={"name": name, "size": GIB})
+        view = admin.post("volumes", name, "snapshot", body={"name": f"{name}@monday"})
+        volume = self.manage(name)
+        snapshot = self.settle(self.api.manage_existing_snapshot(self.context, {"source-name": "monday"}, volume))
+        self.assertEqual(show(f"{volume.name}@{snapshot.name}")["id"], view["id"])
 
     def test_refuses_a_volume_with_another_user(self):
         managed, opened, foreign = (str(uuid.uuid4()) + "-disk" for _ in range(3))
