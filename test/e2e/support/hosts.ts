@@ -21,6 +21,10 @@ export const HOST_TOOLS = ['root', 'systemd-nspawn', 'mmdebstrap', 'apt-ftparchi
 /** Systems for the long tier. The first two have Ganeti, and need the tool `host-variants`; the third needs its own. */
 export type Variant = 'debian-12' | 'debian-13' | 'openstack-cloud';
 
+interface HostsCephOptions extends Pick<CephOptions, 'osdSizeBytes'> {
+  readonly hasManager?: boolean;
+}
+
 const BRIDGE_ADDRESS = '10.0.0.254';
 const CEPH = join(import.meta.dirname, '../../../chaos/ceph/cluster.ts');
 
@@ -76,9 +80,11 @@ export class Hosts {
    * Starts a Ceph cluster of chaos/ceph on the bridge. Resolves to its directory, which has `ceph.conf` and `keyring`.
    * It runs the Ceph of the hosts' system if that has the daemons, and otherwise that of this machine.
    */
-  async startCeph(size: Pick<CephOptions, 'osdSizeBytes'> = {}): Promise<string> {
+  async startCeph({ hasManager, ...size }: HostsCephOptions = {}): Promise<string> {
     const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS, ...size };
-    const program = `await (await import(${JSON.stringify(CEPH)})).startCeph(${JSON.stringify(options)})`;
+    const program = `const { startCeph, startManager } = await import(${JSON.stringify(CEPH)});
+      const cluster = await startCeph(${JSON.stringify(options)});
+      ${hasManager ? 'await startManager(cluster);' : ''}`;
     const usr = join(this.network.root, 'usr');
     const system = existsSync(join(usr, 'bin/ceph-osd'))
       ? ['unshare', '--mount', 'sh', '-c', 'mount --bind -o ro "$0" /usr && exec "$@"', usr]

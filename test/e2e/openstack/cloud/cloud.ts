@@ -29,8 +29,11 @@ export const INSTALLATION = [
 const NODES = [1, 2, 3];
 const NAMESPACE = `${NAMESPACE_PREFIX}openstack`;
 const WAIT_MS = 5 * 60_000;
+const PARTITION_TABLE_OFFSET = 446;
+/** `cli; hlt` */
+const HALT = Buffer.from('faf4', 'hex');
 
-export const PREPARE_HOST = `
+const PREPARE_HOST = `
   printf '127.0.0.1 localhost\\n${NODES.map((node) => `10.0.0.${node} host${node}\\n`).join('')}' >/etc/hosts
   grep -E '^(.global.|fsid|mon.host)' /ceph/ceph.conf >/etc/ceph/ceph.conf
   grep -A 1 -F '[client.archipelago]' /ceph/keyring |
@@ -39,7 +42,7 @@ export const PREPARE_HOST = `
   update-ca-certificates
   cp /var/packages/python3-*.deb .`;
 
-export const CREATE_CERTIFICATE = `
+const CREATE_CERTIFICATE = `
   openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=cloud -keyout /mnt/shared/key.pem -out /mnt/shared/cert.pem \\
     -addext subjectAltName=${NODES.map((node) => `IP:10.0.0.${node}`).join(',')} -addext keyUsage=digitalSignature,keyCertSign`;
 
@@ -68,7 +71,7 @@ export class OpenStackCloud {
     const network = await Hosts.create(atEnd, 'openstack-cloud');
     const shared = network.directory('shared');
     const nspawn = [
-      `--bind-ro=${await network.startCeph({ osdSizeBytes: 100 * 2 ** 30 })}:/ceph`,
+      `--bind-ro=${await network.startCeph({ osdSizeBytes: 60 * 2 ** 30, hasManager: true })}:/ceph`,
       `--bind=${shared}:/mnt/shared`,
       `--bind-ro=${import.meta.dirname}:/mnt/cloud`,
     ];
@@ -77,7 +80,7 @@ export class OpenStackCloud {
     for (const host of cloud.hosts) await host.run(PREPARE_HOST);
     await cloud.createCluster();
     for (const script of CONTROLLER_SCRIPTS) await cloud.host(1).run(script);
-    for (const host of cloud.hosts.slice(1)) await host.run(computeScript(host.address));
+    await Promise.all(cloud.hosts.slice(1).map((host) => host.run(computeScript(host.address))));
     return cloud;
   }
 
@@ -112,13 +115,17 @@ export class OpenStackCloud {
     return this.host(host).run(`exec 2>&1\n${AS_ADMIN}\n${withPlainKeystone(command)}`);
   }
 
-  /** Writes a raw image of 1 GiB to the controller: a guest that writes numbers, room for those, and random data. */
+  /** Writes a raw image of 1 GiB to the controller: a guest that writes numbers, space for those, and random data. */
   async createImageFile(name: string): Promise<void> {
-    const sector = resumingBootSector();
-    // Glance and Cinder check the partition table.
-    sector.write('800002008300ff000020000000e01f00', 446, 'hex');
-    writeFileSync(this.host(1).path(`/root/${name}`), Buffer.concat([sector], 4 * 2 ** 20));
+    this.writeBootSector(name, resumingBootSector());
     await this.run(`head -c 1020M /dev/urandom >>${name}`);
+  }
+
+  /** Uploads the image `idle`. Its guest only halts, and a SCSI disk can be detached without its cooperation. */
+  async uploadIdleImage(): Promise<void> {
+    this.writeBootSector('idle.raw', resumingBootSector().fill(HALT, 0, PARTITION_TABLE_OFFSET));
+    await this.run(`openstack image create --public --disk-format raw --file idle.raw idle \\
+      --property={hw_disk_bus=scsi,hw_scsi_model=virtio-scsi,os_shutdown_timeout=0}`);
   }
 
   /** Follows the guide until the cloud can boot guests. */
@@ -127,11 +134,15 @@ export class OpenStackCloud {
       await this.follow(title);
       await this.waitForVoters();
     }
-    await this.waitUntil('both compute hosts have reported', '[ "$(openstack hypervisor list -f value | wc -l)" = 2 ]');
-    await this.run('cd /; runuser -u nova -- nova-manage cell_v2 discover_hosts');
+    await this.waitUntil(
+      'Nova has both compute hosts',
+      `cd /; runuser -u nova -- nova-manage cell_v2 discover_hosts
+      [ "$(openstack hypervisor list -f value | wc -l)" = 2 ]`,
+    );
     await this.waitUntil('Cinder has a backend', 'cinder get-pools | grep archipelago');
-    await this.run(`openstack flavor create --ram 64 --vcpus 1 small
+    await this.run(`openstack flavor create --ram 64 --disk 1 --vcpus 1 small
       openstack quota set --volumes -1 --snapshots -1 --gigabytes -1 admin`);
+    await this.uploadIdleImage();
   }
 
   /** Repeats a script on the controller until it succeeds. */
@@ -151,6 +162,12 @@ export class OpenStackCloud {
   async poolBytes(): Promise<number> {
     const place = `/etc/ceph/ceph.conf archipelago ${NAMESPACE} maps blocks`;
     return Number(await this.run(`python3 - ${place} <<'END'\n${RADOS_BYTES}\nEND`));
+  }
+
+  /** Writes a file of 4 MiB. Glance and Cinder check its partition table. */
+  private writeBootSector(name: string, sector: Buffer): void {
+    sector.write('800002008300ff000020000000e01f00', PARTITION_TABLE_OFFSET, 'hex');
+    writeFileSync(this.host(1).path(`/root/${name}`), Buffer.concat([sector], 4 * 2 ** 20));
   }
 
   private async createCluster(): Promise<void> {

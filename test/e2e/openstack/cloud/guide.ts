@@ -97,7 +97,7 @@ export function testGuide(getCloud: () => OpenStackCloud): void {
       await follow('Migrate a server');
       web = await find('web');
       expect(web.node).not.toBe(source.node);
-      const owner = `archipelago volume show ${web.volume} --json | tr -d ' \\n' | grep '"owner":{[^}]*"n${web.node}"'`;
+      const owner = `archipelago volume info ${web.volume} --json | tr -d ' \\n' | grep '"owner":{[^}]*"n${web.node}"'`;
       await cloud.waitUntil('the ownership has moved', owner);
       await expectWriting(cloud, web, ...earlier);
     }
@@ -117,6 +117,11 @@ export function testGuide(getCloud: () => OpenStackCloud): void {
     expect(await virsh(old, 'domstate')).toBe('running');
     expect(writesOf(old.console)).toEqual(acknowledged);
     await expectWriting(cloud, web);
+
+    await cloud.host(old.node).run('systemctl start nova-compute');
+    await cloud.waitUntil('Nova has removed the old guest', `! ssh host${old.node} pgrep qemu-system`);
+    await cloud.waitUntil('the host is up', `openstack compute service set --up host${old.node} nova-compute`);
+    await expectWriting(cloud, web);
   });
 
   it('turns a snapshot into an image that boots', async () => {
@@ -131,6 +136,7 @@ export function testGuide(getCloud: () => OpenStackCloud): void {
     expect(writesOf(copy.console)[0]).toBeGreaterThan(acknowledged);
     await cloud.run(`cmp --ignore-initial=4M --bytes=1020M debian.raw \\
       <(archipelago volume export ${copy.volume} -)`);
+    await cloud.run('openstack server delete --wait web copy');
   });
 
   it('has run every command block', () => {

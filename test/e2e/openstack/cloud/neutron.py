@@ -3,7 +3,8 @@
 import http.server
 import json
 
-EMPTY = json.dumps({key: [] for key in ("ports", "networks", "subnets", "extensions", "security_groups")}).encode()
+LISTS = ("ports", "networks", "subnets", "extensions", "security_groups", "floatingips")
+EMPTY = json.dumps({"quota": {"port": -1}, **{key: [] for key in LISTS}}).encode()
 
 
 class Handler(http.server.BaseHTTPRequestHandler):

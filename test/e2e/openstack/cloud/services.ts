@@ -45,7 +45,7 @@ const database = (name: string) => ({ connection: databaseUrl(name), max_pool_si
 const COMMON: Sections = {
   DEFAULT: {
     transport_url: `rabbit://openstack:${PASSWORD}@10.0.0.1`,
-    rpc_response_timeout: 180,
+    rpc_response_timeout: 90,
     service_down_time: 600,
   },
   oslo_messaging_rabbit: { heartbeat_timeout_threshold: 0, rabbit_quorum_queue: false },
@@ -58,18 +58,20 @@ const COMMON: Sections = {
   service_user: { ...LOGIN, send_service_user_token: true },
 };
 
+/** The default of the privileged helpers includes CAP_NET_ADMIN, which a test host lacks. */
+const PRIVILEGES = { capabilities: 'CAP_CHOWN,CAP_DAC_OVERRIDE,CAP_DAC_READ_SEARCH,CAP_FOWNER,CAP_SYS_ADMIN' };
+
 const novaSettings = (address: string) =>
   appendSettings('/etc/nova/nova.conf', COMMON, {
     DEFAULT: { my_ip: address, compute_monitors: '', reserved_host_memory_mb: 0 },
-    api_database: database('nova_api'),
-    database: database('nova'),
     conductor: { workers: 1 },
     scheduler: { workers: 1 },
     quota: { instances: -1, cores: -1 },
     vnc: { enabled: false },
     spice: { enabled: false },
+    nova_sys_admin: PRIVILEGES,
     placement: LOGIN,
-    neutron: { ...LOGIN, service_metadata_proxy: false },
+    neutron: { ...LOGIN, service_name: 'network', service_metadata_proxy: false },
     cinder: { ...LOGIN, os_region_name: 'one' },
   });
 
@@ -86,6 +88,8 @@ const START_DATABASE_AND_BUS = `
 
 const CONFIGURE = [
   `sed -i -E 's/^processes *=.*/processes = 1/' /etc/*/*-uwsgi.ini`,
+  // A process of Nova's API serves one request at a time.
+  `sed -i 's/^processes = 1/processes = 4/' /etc/nova/nova-api-uwsgi.ini`,
   appendSettings('/etc/keystone/keystone.conf', {
     database: database('keystone'),
     cache: { enabled: true, backend: 'dogpile.cache.memcached', memcache_servers: '127.0.0.1:11211' },
@@ -99,11 +103,13 @@ const CONFIGURE = [
   }),
   appendSettings('/etc/placement/placement.conf', COMMON, { placement_database: database('placement') }),
   appendSettings('/etc/cinder/cinder.conf', COMMON, {
-    DEFAULT: { my_ip: '10.0.0.1', glance_api_servers: 'http://10.0.0.1:9292', osapi_volume_workers: 1 },
+    DEFAULT: { my_ip: '10.0.0.1', glance_api_servers: 'http://10.0.0.1:9292', backup_compression_algorithm: 'zstd' },
     database: database('cinder'),
+    cinder_sys_admin: PRIVILEGES,
     nova: LOGIN,
   }),
   novaSettings('10.0.0.1'),
+  appendSettings('/etc/nova/nova.conf', { api_database: database('nova_api'), database: database('nova') }),
 ].join('\n');
 
 const CREATE_TABLES = `
@@ -149,15 +155,17 @@ export const CONTROLLER_SCRIPTS = [START_DATABASE_AND_BUS, CONFIGURE, CREATE_TAB
 
 /**
  * QEMU runs as Debian's user libvirt-qemu, but without what a container lacks: KVM, AppArmor, and its own cgroups and
- * namespaces. nova-compute does not run yet.
+ * namespaces. The unit of nova-compute would start the controller's services wherever they are installed.
  */
 export const computeScript = (address: string) => `
+  systemctl mask keystone mariadb mysql rabbitmq-server
   printf '%s\\n' 'security_driver = "none"' 'cgroup_controllers = []' 'namespaces = []' >>/etc/libvirt/qemu.conf
   printf '%s\\n' 'auth_tcp = "none"' 'host_uuid_source = "machine-id"' >>/etc/libvirt/libvirtd.conf
+  sed -i '/^connection *=/d' /etc/nova/nova.conf
   systemctl stop libvirtd
   systemctl start libvirtd-tcp.socket
 ${novaSettings(address)}
 ${appendSettings('/etc/nova/nova-compute.conf', {
-  api_database: { connection: '' },
   libvirt: { virt_type: 'qemu', cpu_mode: 'none', live_migration_uri: 'qemu+tcp://%s/system' },
-})}`;
+})}
+  systemctl start nova-compute`;
