@@ -144,14 +144,14 @@ spec:
           securityContext:
             privileged: true
         - name: provisioner
-          image: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
+          image: registry.k8s.io/sig-storage/csi-provisioner:v6.1.0
           args: [
               --csi-address=/csi/csi.sock,
               --leader-election,
               --extra-create-metadata,
               --default-fstype=ext4,
               --timeout=60s,
-              # Reports a claim with a VolumeAttributesClass as unsupported, and creates no volume for it.
+              # Before Kubernetes 1.34, a claim with a VolumeAttributesClass then waits instead of getting no limits.
               --feature-gates=VolumeAttributesClass=true,
             ]
           startupProbe: &startup
@@ -175,8 +175,9 @@ spec:
           volumeMounts:
             - name: socket
               mountPath: /csi
+        # The resizer detects whether Kubernetes has VolumeAttributesClasses.
         - name: resizer
-          image: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
+          image: registry.k8s.io/sig-storage/csi-resizer:v2.1.0
           args: [--csi-address=/csi/csi.sock, --leader-election, --timeout=60s]
           startupProbe: *startup
           livenessProbe: *liveness

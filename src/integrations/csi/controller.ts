@@ -22,6 +22,7 @@ import {
 import { cloneClassOrigin } from './class-origin.ts';
 import { checkEarlierClone, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
+import { parseMutableParameters, setInitialLimits } from './io-limits.ts';
 import { claimLabels, snapshotLabels } from './labels.ts';
 import { list } from './lists.ts';
 import {
@@ -44,7 +45,13 @@ const MIN_XFS_BYTES = 300 * 2 ** 20;
 type Controller = Methods<'Controller'>;
 
 export function controllerService(api: AdminRequest, devices: HostDevices): Controller {
-  return { ...volumeMethods(api, devices), ...publishMethods(api), ...snapshotMethods(api), ...listMethods(api) };
+  return {
+    ...volumeMethods(api, devices),
+    ...modifyMethods(api),
+    ...publishMethods(api),
+    ...snapshotMethods(api),
+    ...listMethods(api),
+  };
 }
 
 function volumeMethods(
@@ -52,11 +59,12 @@ function volumeMethods(
   devices: HostDevices,
 ): Pick<Controller, 'CreateVolume' | 'DeleteVolume' | 'ControllerExpandVolume' | 'ValidateVolumeCapabilities'> {
   return {
-    async CreateVolume({ name, capacityRange, volumeCapabilities, parameters, volumeContentSource: contentSource }) {
+    async CreateVolume(request) {
+      const { name, capacityRange, volumeCapabilities, parameters, volumeContentSource: contentSource } = request;
       requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
       checkAccessModes(volumeCapabilities);
-      const { account, limits, labels, origin } = parseParameters(parameters);
+      const { account, limits, labels, origin } = parseParameters(parameters, request.mutableParameters);
       // Kubernetes never deletes a volume whose creation was refused.
       if (limits !== null) requireFeature((await api('clusterStatus')).level, 'ioLimits', 'an I/O limit');
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
@@ -73,7 +81,7 @@ function volumeMethods(
         const prepare = () => prepareForReaders(api, devices, volume.volumeId, forReaders);
         await (isUnfinished ? removingIfRefused(api, created, prepare) : prepare());
       }
-      if (limits !== null) await api('limitVolume', { name: `id:${created.id}`, body: limits });
+      if (limits !== null) await setInitialLimits(api, created, limits);
       return { volume };
     },
 
@@ -102,13 +110,29 @@ function volumeMethods(
       return { capacityBytes: wanted, nodeExpansionRequired: !isComplete };
     },
 
-    async ValidateVolumeCapabilities({ volumeId, volumeCapabilities, volumeContext, parameters }) {
+    async ValidateVolumeCapabilities({ volumeId, volumeCapabilities, volumeContext, parameters, mutableParameters }) {
       requireFields({ volumeId, 'a volume capability': volumeCapabilities.length > 0 });
       await get(api, volumeId, 'volume');
+      parseMutableParameters(mutableParameters);
       const problem = volumeCapabilities.map(capabilityProblem).find((each) => each !== null);
       return problem === undefined
-        ? { confirmed: { volumeContext, volumeCapabilities, parameters } }
+        ? { confirmed: { volumeContext, volumeCapabilities, parameters, mutableParameters } }
         : { message: problem };
+    },
+  };
+}
+
+function modifyMethods(api: AdminRequest): Pick<Controller, 'ControllerModifyVolume'> {
+  return {
+    /** CSI forbids changing a limit that the request omits. */
+    async ControllerModifyVolume({ volumeId, mutableParameters }) {
+      requireFields({ volumeId });
+      const limits = parseMutableParameters(mutableParameters);
+      if (limits === null) throw new StatusError(status.INVALID_ARGUMENT, 'the request lacks an I/O limit');
+      const volume = await get(api, volumeId, 'volume');
+      refuseOutdated(volume);
+      await api('limitVolume', { name: `id:${volume.id}`, body: limits });
+      return {};
     },
   };
 }

@@ -12,6 +12,7 @@ export const CONTROLLER_CAPABILITY = {
   cloneVolume: 7,
   expandVolume: 9,
   singleNodeMultiWriter: 13,
+  modifyVolume: 14,
 } as const;
 export const NODE_CAPABILITY = {
   stageUnstageVolume: 1,
@@ -113,6 +114,7 @@ export const SERVICES = {
         volumeCapabilities: [3, list(volumeCapability)],
         parameters: [4, TEXTS],
         volumeContentSource: [6, contentSource],
+        mutableParameters: [8, TEXTS],
       }),
       message('CreateVolumeResponse', { volume: [1, volume] }),
     ),
@@ -135,6 +137,7 @@ export const SERVICES = {
         volumeContext: [2, TEXTS],
         volumeCapabilities: [3, list(volumeCapability)],
         parameters: [4, TEXTS],
+        mutableParameters: [6, TEXTS],
       }),
       message('ValidateVolumeCapabilitiesResponse', {
         confirmed: [
@@ -143,6 +146,7 @@ export const SERVICES = {
             volumeContext: [1, TEXTS],
             volumeCapabilities: [2, list(volumeCapability)],
             parameters: [3, TEXTS],
+            mutableParameters: [4, TEXTS],
           }),
         ],
         message: [2, TEXT],
@@ -190,6 +194,10 @@ export const SERVICES = {
         volumeCapability: [4, volumeCapability],
       }),
       message('ControllerExpandVolumeResponse', { capacityBytes: [1, INT64], nodeExpansionRequired: [2, FLAG] }),
+    ),
+    ControllerModifyVolume: call(
+      message('ControllerModifyVolumeRequest', { volumeId: [1, TEXT], mutableParameters: [3, TEXTS] }),
+      nothing('ControllerModifyVolumeResponse'),
     ),
   },
   Node: {

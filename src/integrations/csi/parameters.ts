@@ -1,9 +1,10 @@
 /** Parses the parameters of a StorageClass. All are validated here: a later refusal would leave a volume behind. */
 import { status } from '@grpc/grpc-js';
 import { parseOrigin } from '../../api/client/clone-origin.ts';
-import { LIMIT_OPTIONS, parseLimits } from '../../api/text/io-limits.ts';
+import { LIMIT_OPTIONS } from '../../api/text/io-limits.ts';
 import { labelKeyProblem, labelValueProblem, refuseProblem, reservedPrefixOf } from '../../base/index.ts';
 import { StatusError } from './errors.ts';
+import { parseInitialLimits } from './io-limits.ts';
 
 const PARAMETERS = new Set(['account', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS]);
 const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
@@ -12,15 +13,12 @@ const MAX_LABELS = 56;
 
 const invalid = (message: string) => new StatusError(status.INVALID_ARGUMENT, message);
 
-export function parseParameters(parameters: Record<string, string>) {
+export function parseParameters(parameters: Record<string, string>, mutableParameters: Record<string, string>) {
   const unknown = Object.keys(parameters).filter((key) => !PARAMETERS.has(key) && !key.startsWith(KUBERNETES_PREFIX));
   if (unknown.length > 0) throw invalid(`unknown parameter ${unknown.join(', ')}`);
-  const limits = parseLimits(parameters, 'parameter ');
-  if (limits?.burstSeconds && !limits.iops && !limits.bandwidth)
-    throw invalid('parameter burst needs iops or bandwidth');
   return {
     account: parameters.account,
-    limits,
+    limits: parseInitialLimits(parameters, mutableParameters),
     labels: parseLabels(parameters.labels ?? ''),
     origin: parseOrigin(parameters.origin, parameters.originFormat),
   };

@@ -4,7 +4,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
-import { block, type Driver, fileSystem, MIB, MODE, range, serveDriver, shareDriver } from './driver.ts';
+import { block, type Driver, fails, fileSystem, MIB, MODE, range, serveDriver, shareDriver } from './driver.ts';
 
 type CreateRequest = Parameters<Driver['controller']['CreateVolume']>[0];
 
@@ -26,8 +26,6 @@ const publish = (volumeId: string, volumeCapability = fileSystem(), nodeId = 'n1
 const names = async (part: string) =>
   (await csi.api('listVolumes')).map(({ name }) => name).filter((name) => name.includes(part));
 const missingId = () => `${csi.clusterId}-999999`;
-const fails = (call: Promise<unknown>, code: status, details = '') =>
-  expect(call).rejects.toMatchObject({ code, details: expect.stringContaining(details) });
 
 async function withNbd<Value>(id: string, work: (client: NbdClient) => Promise<Value>): Promise<Value> {
   const { uri } = await csi.api('volumeUri', { name: `id:${id.split('-')[1]}` });
@@ -379,7 +377,7 @@ describe('ValidateVolumeCapabilities', () => {
     expect(
       await csi.controller.ValidateVolumeCapabilities({ volumeId: await createId('validated'), ...request }),
     ).toEqual({
-      confirmed: request,
+      confirmed: { ...request, mutableParameters: {} },
       message: '',
     });
   });

@@ -2,14 +2,14 @@ import { expect, it } from 'vitest';
 import { cloneVolume } from '../../../src/integrations/csi/cloning.ts';
 import { controllerService } from '../../../src/integrations/csi/controller.ts';
 
-it('creates no volume if the feature level does not allow its I/O limits', async () => {
+it.each(['parameters', 'mutableParameters'])('creates no volume if the feature level refuses its %s', async (field) => {
   const operations: string[] = [];
   const api = async (operation: string) => {
     operations.push(operation);
     return { level: 3 };
   };
   const volumeCapabilities = [{ block: {}, accessMode: { mode: 1 } }];
-  const request = { name: 'gold', volumeCapabilities, parameters: { iops: '500' } };
+  const request = { name: 'gold', volumeCapabilities, parameters: {}, mutableParameters: {}, [field]: { iops: '500' } };
   const controller = controllerService(api as never, null as never);
   await expect(controller.CreateVolume(request as never)).rejects.toThrow('needs feature level 4');
   expect(operations).toEqual(['clusterStatus']);
@@ -31,7 +31,7 @@ it('hands out no volume for several readers before it has replayed the journal',
     return { id: '1', clusterId: 'c'.repeat(32), kind: 'volume', labels: {}, hold: {} };
   };
   const volumeCapabilities = [{ mount: { fsType: 'ext4', mountFlags: [] }, accessMode: { mode: 3 } }];
-  const request = { name: 'shared', volumeCapabilities, parameters: {}, capacityRange: null };
+  const request = { name: 'shared', volumeCapabilities, parameters: {}, mutableParameters: {}, capacityRange: null };
   const controller = controllerService(api as never, null as never);
   await expect(controller.CreateVolume(request as never)).rejects.toThrow('the replay has failed');
 });

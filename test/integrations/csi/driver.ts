@@ -2,8 +2,8 @@
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { Client, credentials } from '@grpc/grpc-js';
-import { afterAll, beforeAll } from 'vitest';
+import { Client, credentials, type status } from '@grpc/grpc-js';
+import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
 import type { VolumeInfoView } from '../../../src/api/admin.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { AdminClient } from '../../../src/api/client/client.ts';
@@ -37,6 +37,8 @@ export const fileSystem = (mode = MODE.writer, fsType = '', mountFlags: string[]
   accessMode: { mode },
 });
 export const range = (requiredBytes: number, limitBytes = 0) => ({ requiredBytes, limitBytes });
+export const fails = (call: Promise<unknown>, code: status, details = '') =>
+  expect(call).rejects.toMatchObject({ code, details: expect.stringContaining(details) });
 
 /** `api` intercepts the driver's calls to the admin API. */
 export async function serveDriver(
@@ -74,6 +76,18 @@ export async function serveDriver(
 }
 
 export type Driver = Awaited<ReturnType<typeof serveDriver>>;
+
+/** A driver for one test, to which every volume appears replaced, as after a failback. */
+export async function serveReplaced(api: AdminRequest): Promise<Driver> {
+  const replaced = { successor: 'successor', replacedAt: '2027-01-01T00:00:00Z' };
+  const intercept = async (operation: 'volumeInfo', input: { name: string }) => {
+    const result = await api(operation, input);
+    return operation === 'volumeInfo' ? { ...result, replaced } : result;
+  };
+  const driver = await serveDriver(intercept as AdminRequest);
+  onTestFinished(driver.stop);
+  return driver;
+}
 
 export interface SharedDriver extends Driver {
   clusterId: string;

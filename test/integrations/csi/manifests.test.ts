@@ -101,7 +101,7 @@ it('let the controller be updated without a spare host, and admit privileged pod
   expect(resources.find(({ kind }) => kind === 'Namespace')).toMatchObject({ metadata: { labels } });
 });
 
-it('stop each sidecar that holds a lease when its node is down, and report a VolumeAttributesClass', () => {
+it('stop each sidecar that holds a lease when its node is down, and never ignore a VolumeAttributesClass', () => {
   const { containers } = (resources.find(({ kind }) => kind === 'Deployment') as Deployment).spec!.template.spec!;
   const probe = { httpGet: { port: 9808 } };
   expect(containers.filter(({ args }) => args!.includes('--leader-election'))).toMatchObject(
@@ -110,6 +110,8 @@ it('stop each sidecar that holds a lease when its node is down, and report a Vol
   const argumentsOf = (container: string) => containers.find(({ name }) => name === container)!.args;
   expect(argumentsOf('health')).toContain('--http-endpoint=:9808');
   expect(argumentsOf('provisioner')).toContain('--feature-gates=VolumeAttributesClass=true');
+  // With the gate, the resizer would watch a resource that Kubernetes lacks before 1.34.
+  expect(argumentsOf('resizer')!.join()).not.toContain('VolumeAttributesClass');
 });
 
 it('pass trims on and reserve an existing volume for its claim, in the guide too', () => {

@@ -68,7 +68,7 @@ describe('the driver', () => {
       { volumeExpansion: { type: 1 } },
     ]);
     expect((await controller.ControllerGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([
-      1, 2, 3, 4, 5, 6, 7, 9, 13,
+      1, 2, 3, 4, 5, 6, 7, 9, 13, 14,
     ]);
     expect((await node.NodeGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([1, 2, 3, 4, 5]);
   });
@@ -255,7 +255,12 @@ it('keeps the field numbers of the CSI specification', () => {
     creationTime: { seconds: 4, nanos: 5 },
     readyToUse: true,
   };
-  const confirmed = { volumeContext: { c: 'x' }, volumeCapabilities: [{ block: {} }], parameters: { p: 'y' } };
+  const confirmed = {
+    volumeContext: { c: 'x' },
+    volumeCapabilities: [{ block: {} }],
+    parameters: { p: 'y' },
+    mutableParameters: { i: 'j' },
+  };
   // Each message uses only the fields that it declares.
   const fields = {
     ...{
