@@ -8,7 +8,7 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ACCOUNT_LABEL, requireFeature, temporaryKindOf, UNFINISHED_LABEL } from '../../base/index.ts';
+import { requireFeature, temporaryKindOf, UNFINISHED_LABEL } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import {
@@ -25,18 +25,12 @@ import { isFinal, requireFields, StatusError } from './errors.ts';
 import { parseMutableParameters, setInitialLimits } from './io-limits.ts';
 import { claimLabels, snapshotLabels } from './labels.ts';
 import { list } from './lists.ts';
-import {
-  type CapacityRange,
-  CONTROLLER_CAPABILITY,
-  type ContentSource,
-  type CsiVolume,
-  type Methods,
-  type Snapshot,
-} from './messages.ts';
+import { type CapacityRange, CONTROLLER_CAPABILITY, type ContentSource, type Methods } from './messages.ts';
 import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
-import { clusterIn, find, get, numberOf, refuseOutdated, topologyOf, volumeIdOf } from './volume-ids.ts';
+import { snapshotsOf, volumesOf } from './views.ts';
+import { clusterIn, find, get, numberOf, refuseOutdated } from './volume-ids.ts';
 
 const DEFAULT_SIZE_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
@@ -270,30 +264,5 @@ function listMethods(api: AdminRequest): Pick<Controller, 'ListVolumes' | 'GetCa
     ControllerGetCapabilities: async () => ({
       capabilities: Object.values(CONTROLLER_CAPABILITY).map((type) => ({ rpc: { type } })),
     }),
-  };
-}
-
-async function volumesOf(api: AdminRequest): Promise<(view: VolumeView) => CsiVolume> {
-  const node = await api('identity');
-  return ({ size, id, labels }) => ({
-    capacityBytes: size,
-    volumeId: volumeIdOf(node, id),
-    volumeContext: labels[ACCOUNT_LABEL] ? { account: labels[ACCOUNT_LABEL] } : {},
-    contentSource: null,
-    accessibleTopology: [topologyOf(node)],
-  });
-}
-
-async function snapshotsOf(api: AdminRequest): Promise<(view: VolumeView) => Snapshot> {
-  const node = await api('identity');
-  return (view) => {
-    const createdMs = Date.parse(view.createdAt);
-    return {
-      sizeBytes: view.size,
-      snapshotId: volumeIdOf(node, view.id),
-      sourceVolumeId: view.originId === null ? '' : volumeIdOf(node, view.originId),
-      creationTime: { seconds: Math.floor(createdMs / 1000), nanos: (createdMs % 1000) * 1e6 },
-      readyToUse: true,
-    };
   };
 }

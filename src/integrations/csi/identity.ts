@@ -12,6 +12,7 @@ export function identityService(watch: NodeWatch, version: string): Methods<'Ide
       capabilities: [
         { service: { type: PLUGIN_CAPABILITY.controllerService }, volumeExpansion: null },
         { service: { type: PLUGIN_CAPABILITY.accessibilityConstraints }, volumeExpansion: null },
+        { service: { type: PLUGIN_CAPABILITY.groupControllerService }, volumeExpansion: null },
         { service: null, volumeExpansion: { type: PLUGIN_CAPABILITY.onlineExpansion } },
       ],
     }),

@@ -32,6 +32,12 @@ export function snapshotLabels(parameters: Texts): Texts | null {
   return snapshot === null ? null : { [SNAPSHOT_LABEL]: snapshot };
 }
 
+/** The driver never receives the name of a member's VolumeSnapshot, so a rebuilt one is named after the group. */
+export function groupMemberLabels(parameters: Texts, member: string): Texts | null {
+  const group = referenceIn(parameters, 'volumegroupsnapshot');
+  return group === null ? null : { [SNAPSHOT_LABEL]: `${group}-${member}`.slice(0, MAX_LABEL_VALUE_BYTES) };
+}
+
 /** The sidecars pass these parameters with `--extra-create-metadata`. */
 function referenceIn(parameters: Texts, kind: string): string | null {
   const [namespace, name] = ['namespace', 'name'].map((key) => parameters[`csi.storage.k8s.io/${kind}/${key}`]);

@@ -1,7 +1,12 @@
 /** The subset of the Container Storage Interface (CSI) v1 messages that the driver uses. */
 import { FLAG, INT32, INT64, list, type Message, message, TEXT, TEXTS } from './protobuf.ts';
 
-export const PLUGIN_CAPABILITY = { controllerService: 1, accessibilityConstraints: 2, onlineExpansion: 1 } as const;
+export const PLUGIN_CAPABILITY = {
+  controllerService: 1,
+  accessibilityConstraints: 2,
+  groupControllerService: 3,
+  onlineExpansion: 1,
+} as const;
 export const CONTROLLER_CAPABILITY = {
   createDeleteVolume: 1,
   publishUnpublishVolume: 2,
@@ -14,6 +19,7 @@ export const CONTROLLER_CAPABILITY = {
   singleNodeMultiWriter: 13,
   modifyVolume: 14,
 } as const;
+export const GROUP_CONTROLLER_CAPABILITY = { createDeleteGetGroupSnapshot: 1 } as const;
 export const NODE_CAPABILITY = {
   stageUnstageVolume: 1,
   getVolumeStats: 2,
@@ -70,6 +76,13 @@ const snapshot = message('Snapshot', {
   sourceVolumeId: [3, TEXT],
   creationTime: [4, timestamp],
   readyToUse: [5, FLAG],
+  groupSnapshotId: [6, TEXT],
+});
+const groupSnapshot = message('VolumeGroupSnapshot', {
+  groupSnapshotId: [1, TEXT],
+  snapshots: [2, list(snapshot)],
+  creationTime: [3, timestamp],
+  readyToUse: [4, FLAG],
 });
 const volumeUsage = message('VolumeUsage', {
   available: [1, INT64],
@@ -84,6 +97,7 @@ export type VolumeCapability = MessageValue<typeof volumeCapability>;
 export type ContentSource = MessageValue<typeof contentSource>;
 export type CsiVolume = MessageValue<typeof volume>;
 export type Snapshot = MessageValue<typeof snapshot>;
+export type GroupSnapshot = MessageValue<typeof groupSnapshot>;
 
 type MessageValue<M> = M extends Message<infer Value> ? Value : never;
 
@@ -92,6 +106,7 @@ function call<Request, Response>(request: Message<Request>, response: Message<Re
 }
 
 const target = { volumeId: [1, TEXT], nodeId: [2, TEXT] } as const;
+const groupReference = { groupSnapshotId: [1, TEXT], snapshotIds: [2, list(TEXT)] } as const;
 
 /** Request and response types by service and method. */
 export const SERVICES = {
@@ -198,6 +213,28 @@ export const SERVICES = {
     ControllerModifyVolume: call(
       message('ControllerModifyVolumeRequest', { volumeId: [1, TEXT], mutableParameters: [3, TEXTS] }),
       nothing('ControllerModifyVolumeResponse'),
+    ),
+  },
+  GroupController: {
+    GroupControllerGetCapabilities: call(
+      nothing('GroupControllerGetCapabilitiesRequest'),
+      message('GroupControllerGetCapabilitiesResponse', { capabilities: [1, list(capability)] }),
+    ),
+    CreateVolumeGroupSnapshot: call(
+      message('CreateVolumeGroupSnapshotRequest', {
+        name: [1, TEXT],
+        sourceVolumeIds: [2, list(TEXT)],
+        parameters: [4, TEXTS],
+      }),
+      message('CreateVolumeGroupSnapshotResponse', { groupSnapshot: [1, groupSnapshot] }),
+    ),
+    DeleteVolumeGroupSnapshot: call(
+      message('DeleteVolumeGroupSnapshotRequest', groupReference),
+      nothing('DeleteVolumeGroupSnapshotResponse'),
+    ),
+    GetVolumeGroupSnapshot: call(
+      message('GetVolumeGroupSnapshotRequest', groupReference),
+      message('GetVolumeGroupSnapshotResponse', { groupSnapshot: [1, groupSnapshot] }),
     ),
   },
   Node: {

@@ -6,7 +6,7 @@ import { labelKeyProblem, labelValueProblem, refuseProblem, reservedPrefixOf } f
 import { StatusError } from './errors.ts';
 import { parseInitialLimits } from './io-limits.ts';
 
-const PARAMETERS = new Set(['account', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS]);
+const PARAMETERS = ['account', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS];
 const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
 /** A volume has at most 64 labels, including those of the driver. */
 const MAX_LABELS = 56;
@@ -14,14 +14,19 @@ const MAX_LABELS = 56;
 const invalid = (message: string) => new StatusError(status.INVALID_ARGUMENT, message);
 
 export function parseParameters(parameters: Record<string, string>, mutableParameters: Record<string, string>) {
-  const unknown = Object.keys(parameters).filter((key) => !PARAMETERS.has(key) && !key.startsWith(KUBERNETES_PREFIX));
-  if (unknown.length > 0) throw invalid(`unknown parameter ${unknown.join(', ')}`);
+  refuseUnknown(parameters, PARAMETERS);
   return {
     account: parameters.account,
     limits: parseInitialLimits(parameters, mutableParameters),
     labels: parseLabels(parameters.labels ?? ''),
     origin: parseOrigin(parameters.origin, parameters.originFormat),
   };
+}
+
+/** The sidecars add parameters of their own to those of a class. */
+export function refuseUnknown(parameters: Record<string, string>, known: readonly string[] = []): void {
+  const unknown = Object.keys(parameters).filter((key) => !known.includes(key) && !key.startsWith(KUBERNETES_PREFIX));
+  if (unknown.length > 0) throw invalid(`unknown parameter ${unknown.join(', ')}`);
 }
 
 /** The Ganeti provider has the same syntax. */

@@ -9,6 +9,7 @@ import { openHostDevices } from '../host-device/host-devices.ts';
 import { CallQueues } from './call-queues.ts';
 import { controllerService } from './controller.ts';
 import { failureOf } from './errors.ts';
+import { groupControllerService } from './group-controller.ts';
 import { identityService } from './identity.ts';
 import { SERVICES } from './messages.ts';
 import { nodeService } from './node.ts';
@@ -57,7 +58,10 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
   const add = (service: keyof typeof SERVICES, handlers: Handlers) =>
     grpc.addService(definitionOf(service), implement(handlers, calls, options));
   add('Identity', identityService(watch, version));
-  if (mode !== 'node') add('Controller', controllerService(api, devices));
+  if (mode !== 'node') {
+    add('Controller', controllerService(api, devices));
+    add('GroupController', groupControllerService(api));
+  }
   if (mode !== 'controller') add('Node', nodeService({ api, clock, devices }));
   // grpc-js could listen itself, but it can neither create the socket with a private mode nor replace the stale socket
   // of a killed driver.
@@ -151,10 +155,11 @@ function implement(
 interface Subject {
   readonly volumeId?: string;
   readonly snapshotId?: string;
+  readonly groupSnapshotId?: string;
   readonly name?: string;
 }
 
 /** Returns the key by which calls are serialized. */
-function subjectOf({ volumeId, snapshotId, name }: Subject): string {
-  return volumeId || snapshotId || name || '';
+function subjectOf({ volumeId, snapshotId, groupSnapshotId, name }: Subject): string {
+  return volumeId || snapshotId || groupSnapshotId || name || '';
 }

@@ -1,6 +1,7 @@
 /**
  * CSI volume and snapshot ids, of the form `CLUSTER-42`. The number survives a rename. The cluster id is included
- * because another cluster, or a recreated one, uses the same numbers for different volumes.
+ * because another cluster, or a recreated one, uses the same numbers for different volumes. A group
+ * snapshot has the id `group-CLUSTER-42`, with the value of its members' group label.
  */
 import { status } from '@grpc/grpc-js';
 import type { Output, VolumeInfoView, VolumeView } from '../../api/admin.ts';
@@ -17,6 +18,7 @@ export function topologyOf({ clusterId }: Pick<Output<'identity'>, 'clusterId'>)
 }
 
 const FORM = /^([0-9a-f]{32})-(\d+)$/;
+const GROUP_PREFIX = 'group-';
 
 export function volumeIdOf({ clusterId }: Pick<Output<'identity'>, 'clusterId'>, id: VolumeView['id']): string {
   return `${clusterId}-${id}`;
@@ -43,6 +45,15 @@ export async function numberOf(api: AdminRequest, volumeId: string): Promise<str
     `${volumeId} belongs to another cluster; this one is ${clusterId} ` +
       '(after a site restore, see `archipelago kubernetes replacements --help`)',
   );
+}
+
+export function groupIdOf(node: Pick<Output<'identity'>, 'clusterId'>, number: string): string {
+  return GROUP_PREFIX + volumeIdOf(node, number);
+}
+
+/** Like `numberOf`, for the id of a group snapshot. */
+export async function groupNumberOf(api: AdminRequest, groupId: string): Promise<string | null> {
+  return groupId.startsWith(GROUP_PREFIX) ? numberOf(api, groupId.slice(GROUP_PREFIX.length)) : null;
 }
 
 /** Looks up a volume or snapshot. Returns null if it does not exist. */

@@ -85,4 +85,31 @@ requireTools(['root', 'perl', 'losetup', 'mkfs.ext4', 'resize2fs', 'blkid', 'fsc
     expect(readFileSync(pod.file, 'utf8')).toBe(data);
     writeFileSync(pod.file, 'not fenced', { flush: true });
   });
+
+  daemonTest("returns a group's members and the limits of its claims to a restored site", async () => {
+    const [host, backups] = [temporaryDirectory(), join(temporaryDirectory(), 'backups')];
+    const [lost, restored] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1 })]);
+    const driver = await Driver.start(lost, 'n1', host);
+    const sourceVolumeIds: string[] = [];
+    for (const claim of ['data', 'log']) {
+      const { volume } = await driver.controller.CreateVolume({
+        name: `pvc-${claim}`,
+        volumeCapabilities: [volumeCapability],
+        parameters: metadataOf('pvc', claim),
+        mutableParameters: { iops: '500' },
+      });
+      sourceVolumeIds.push(volume!.volumeId);
+    }
+    const parameters = metadataOf('volumegroupsnapshot', 'monday');
+    await driver.groups.CreateVolumeGroupSnapshot({ name: 'groupsnapshot-1', sourceVolumeIds, parameters });
+    await lost.json('backup', 'create', '--all', '--to', backups);
+    await restored.json('backup', 'restore', '--all', '--from', backups);
+
+    const { items } = await restored.json<{ items: { kind: string }[] }>('kubernetes', 'replacements');
+    expect(items.filter(({ kind }) => kind === 'VolumeSnapshot')).toMatchObject([
+      { metadata: { name: 'monday-data' } },
+      { metadata: { name: 'monday-log' } },
+    ]);
+    expect(await restored.json('volume', 'info', 'pvc-data')).toMatchObject({ limits: { iops: 500 } });
+  });
 });

@@ -28,6 +28,7 @@ const DEADLINE_MS = 120_000;
 export class Driver {
   readonly identity = this.service('Identity');
   readonly controller = this.service('Controller');
+  readonly groups = this.service('GroupController');
   readonly node = this.service('Node');
   /** The mapped devices of the driver's host. */
   readonly devices: HostDevices;

@@ -66,6 +66,7 @@ export async function serveDriver(
     notes,
     identity: callsOf(grpc, 'Identity'),
     controller: callsOf(grpc, 'Controller'),
+    groups: callsOf(grpc, 'GroupController'),
     node: callsOf(grpc, 'Node'),
     async stop() {
       grpc.close();

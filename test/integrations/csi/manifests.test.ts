@@ -114,6 +114,15 @@ it('stop each sidecar that holds a lease when its node is down, and never ignore
   expect(argumentsOf('resizer')!.join()).not.toContain('VolumeAttributesClass');
 });
 
+it('turn on group snapshots only in a component, which patches the snapshotter', () => {
+  const { containers } = (resources.find(({ kind }) => kind === 'Deployment') as Deployment).spec!.template.spec!;
+  const place = containers.findIndex(({ name }) => name === 'snapshotter');
+  expect(JSON.stringify(resources)).not.toMatch(/groupsnapshot/i);
+  expect(readFileSync(join(DIRECTORY, 'group-snapshots/Kustomization'), 'utf8')).toContain(
+    `/containers/${place}/args/-, value: --feature-gates=CSIVolumeGroupSnapshot=true`,
+  );
+});
+
 it('pass trims on and reserve an existing volume for its claim, in the guide too', () => {
   const examples = blocksOf('docs/guides/kubernetes.md', 'yaml').flatMap((text) =>
     parseAllDocuments(text).map((document) => document.toJS() as Resource),

@@ -128,6 +128,21 @@ describe('the resources of a surviving Kubernetes', () => {
     ]);
   });
 
+  it('leave their group, whose deletion must not delete the restored snapshots', async () => {
+    const [owner, content] = dynamicSnapshot('old-1', 'old-2');
+    const other = { kind: 'Backup', uid: '4' };
+    const ownerReferences = [{ kind: 'VolumeGroupSnapshot', uid: '3' }, other];
+    const annotations = { 'groupsnapshot.storage.k8s.io/volumeGroupSnapshotHandle': 'group-old-2' };
+    const { items } = await replace(
+      { ...owner, metadata: { ...owner.metadata, ownerReferences } },
+      { ...content, metadata: { ...content.metadata, annotations } },
+    );
+    expect(items.map(({ metadata }) => metadata)).toEqual([
+      { namespace: 'default', name: 'monday', ownerReferences: [other] },
+      { name: 'snapcontent-1' },
+    ]);
+  });
+
   it('give a retained content to no later VolumeSnapshot of the same name', async () => {
     const [owner, content] = dynamicSnapshot('old-1', 'old-2');
     expect(await replace({ ...owner, status: { boundVolumeSnapshotContentName: 'later' } }, content)).toMatchObject({

@@ -45,13 +45,14 @@ describe('the socket', () => {
   });
 
   it.each([
-    ['controller', [status.OK, status.OK, status.UNIMPLEMENTED]],
-    ['node', [status.OK, status.UNIMPLEMENTED, status.OK]],
+    ['controller', [status.OK, status.OK, status.OK, status.UNIMPLEMENTED]],
+    ['node', [status.OK, status.UNIMPLEMENTED, status.UNIMPLEMENTED, status.OK]],
   ] as const)('serves only the services of mode %s', async (mode, codes) => {
-    const { identity, controller, node } = await serve(noNode, mode);
+    const { identity, controller, groups, node } = await serve(noNode, mode);
     const results = await Promise.allSettled([
       identity.GetPluginInfo(),
       controller.ControllerGetCapabilities(),
+      groups.GroupControllerGetCapabilities(),
       node.NodeGetCapabilities(),
     ]);
     expect(results.map((result) => (result.status === 'fulfilled' ? status.OK : result.reason.code))).toEqual(codes);
@@ -60,16 +61,18 @@ describe('the socket', () => {
 
 describe('the driver', () => {
   it('announces its name, version and capabilities', async () => {
-    const { identity, controller, node } = await serve();
+    const { identity, controller, groups, node } = await serve();
     expect(await identity.GetPluginInfo()).toEqual({ name: 'csi.archipelago', vendorVersion: '1.2.3' });
     expect((await identity.GetPluginCapabilities()).capabilities).toMatchObject([
       { service: { type: 1 } },
       { service: { type: 2 } },
+      { service: { type: 3 } },
       { volumeExpansion: { type: 1 } },
     ]);
     expect((await controller.ControllerGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([
       1, 2, 3, 4, 5, 6, 7, 9, 13, 14,
     ]);
+    expect(await groups.GroupControllerGetCapabilities()).toEqual({ capabilities: [{ rpc: { type: 1 } }] });
     expect((await node.NodeGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([1, 2, 3, 4, 5]);
   });
 
@@ -300,6 +303,12 @@ it('keeps the field numbers of the CSI specification', () => {
       volumeContentSource: { volume: { volumeId: 'v' } },
       accessibleTopology: topology,
       usage: [{ available: 11, total: 12, used: 13, unit: 1 }],
+    },
+    ...{
+      sourceVolumeIds: ['o', 'q'],
+      groupSnapshotId: 'G',
+      snapshotIds: ['s', 'u'],
+      groupSnapshot: { ...snapshot, groupSnapshotId: 'G', snapshots: [{ groupSnapshotId: 'G' }] },
     },
     volumeCondition: { abnormal: true, message: 'c' },
     capabilities: [{ rpc: { type: 1 }, service: { type: 2 } }, { volumeExpansion: { type: 1 } }],

@@ -6,7 +6,7 @@ import { ArchipelagoError, plural, REPLACED_LABEL } from '../../../base/index.ts
 import { DRIVER_NAME } from '../identity.ts';
 import type { Inventory, InventoryItem } from './inventory.ts';
 import { nodeAffinityOf, Replacements } from './replacements.ts';
-import { formatQuantity, parseQuantity, type Resource, type ResourceOf } from './resources.ts';
+import { formatQuantity, type Metadata, parseQuantity, type Resource, type ResourceOf } from './resources.ts';
 
 type PersistentVolume = ResourceOf<'PersistentVolume'>;
 type Content = ResourceOf<'VolumeSnapshotContent'>;
@@ -117,7 +117,10 @@ function replaceSnapshot(
 ): void {
   const { namespace, name, uid } = spec.volumeSnapshotRef;
   if (owner !== undefined)
-    result.add(owner.kind, owner.metadata, { ...owner.spec, source: { volumeSnapshotContentName: metadata.name } });
+    result.add(owner.kind, withoutGroup(owner.metadata), {
+      ...owner.spec,
+      source: { volumeSnapshotContentName: metadata.name },
+    });
   else if (uid !== undefined)
     result.warnings.push(
       `the input lacks VolumeSnapshot ${namespace}/${name} of ${kind} '${metadata.name}'; ` +
@@ -125,4 +128,10 @@ function replaceSnapshot(
     );
   const volumeSnapshotRef = owner === undefined ? spec.volumeSnapshotRef : { namespace, name };
   result.add(kind, metadata, { ...spec, source: { snapshotHandle: handle }, volumeSnapshotRef });
+}
+
+/** The group keeps its old handle, and deleting it would otherwise delete the restored members. */
+function withoutGroup({ ownerReferences = [], ...metadata }: Metadata): Metadata {
+  const others = ownerReferences.filter(({ kind }) => kind !== 'VolumeGroupSnapshot');
+  return others.length === 0 ? metadata : { ...metadata, ownerReferences: others };
 }

@@ -7,8 +7,9 @@ const API_VERSIONS = {
   VolumeSnapshot: 'snapshot.storage.k8s.io/v1',
   VolumeSnapshotContent: 'snapshot.storage.k8s.io/v1',
 };
-/** These annotations record the old handle, or an operation on the old resource. */
-const STALE_ANNOTATIONS = /\/(last-applied-configuration|volumesnapshot-being-(created|deleted))$/;
+/** These annotations record an old handle, or an operation on the old resource. */
+const STALE_ANNOTATIONS =
+  /\/(last-applied-configuration|volumeGroupSnapshotHandle|volumesnapshot-being-(created|deleted))$/;
 
 export class Replacements {
   readonly items: { apiVersion: string; kind: string; metadata: Metadata; spec: object }[] = [];

@@ -14,7 +14,7 @@ const metadata = z.object({
   namespace: z.string().optional(),
   labels: texts.optional(),
   annotations: texts.optional(),
-  ownerReferences: z.array(z.unknown()).optional(),
+  ownerReferences: z.array(z.looseObject({ kind: z.string().optional() })).optional(),
 });
 const reference = z.looseObject({ namespace: z.string(), name: z.string(), uid: z.string().optional() });
 const nodeSelectorTerm = z.looseObject({ matchExpressions: z.array(z.looseObject({ key: z.string() })).optional() });
