@@ -25,7 +25,7 @@ export class SweptFiles implements SweptStore {
     const { directory, running } = this;
     if (mustExist) await checkFileStore(directory, CLUSTER_ID);
     const options = { directory, clusterId: CLUSTER_ID, clock: STOPPED_CLOCK, sharedDirectory: false, files };
-    const { readStatusRecord, writeStatusRecord, incarnation, beginIncarnation, backups } =
+    const { readStatusRecord, removeStatusRecord, writeStatusRecord, incarnation, beginIncarnation, backups } =
       await openFileStore(options);
     const process = thisProcess(`boot ${this.boots}`);
     const store = storeIn(options, {
@@ -37,7 +37,15 @@ export class SweptFiles implements SweptStore {
     const closeStore = store.close.bind(store);
     running.add(process.store);
     const close = () => closeStore().finally(() => running.delete(process.store));
-    return Object.assign(store, { readStatusRecord, writeStatusRecord, incarnation, beginIncarnation, backups, close });
+    return Object.assign(store, {
+      readStatusRecord,
+      removeStatusRecord,
+      writeStatusRecord,
+      incarnation,
+      beginIncarnation,
+      backups,
+      close,
+    });
   }
 
   reboot(): void {

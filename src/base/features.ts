@@ -211,6 +211,8 @@ export const FEATURES = {
   vacantNames: 7,
   /** A Keystone token creates the account of its project. */
   projectAccounts: 7,
+  /** The registry and the store forget removed nodes that never voted, and a filter of a fixed size refuses them. */
+  forgottenNodes: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

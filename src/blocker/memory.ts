@@ -105,6 +105,10 @@ class MemoryStore implements NodeStore {
     return this.promise(() => void this.statusRecords.set(node, record.slice()));
   }
 
+  removeStatusRecord(node: string): Promise<void> {
+    return this.promise(() => void this.statusRecords.delete(node));
+  }
+
   incarnation(): Promise<number> {
     return this.promise(() => this.lastIncarnation);
   }

@@ -324,6 +324,8 @@ export interface StatusRecordStore {
    * a full store only a node's first record can fail, with `no-space`.
    */
   writeStatusRecord(node: string, record: Uint8Array): Promise<void>;
+  /** Durably deletes a node's status record, if it has one. */
+  removeStatusRecord(node: string): Promise<void>;
 }
 
 export interface DiskCacheStatus {

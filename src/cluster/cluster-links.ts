@@ -87,6 +87,7 @@ export class ClusterLinks implements Handler, RaftTransport {
   setMembers(members: readonly Member[]): void {
     this.members = new Map(members.map((member) => [member.name, member]));
     this.sortedNames = [...this.members.keys()].sort();
+    const previous = [...this.namesByPeer.keys()];
     this.namesByPeer.clear();
     this.links.clear();
     for (const { name, peerId } of members) {
@@ -95,6 +96,7 @@ export class ClusterLinks implements Handler, RaftTransport {
       this.links.set(name, this.net.link(peerId, 'control'));
     }
     this.replan();
+    for (const peerId of previous) this.net.release(peerId);
   }
 
   /** Chooses the standing links again. Must be called when the leader or the feature level changes. */

@@ -84,7 +84,13 @@ export class Peers {
     this.net.setPeers(
       others.map(({ peerId, name, dataAddresses }) => ({ peerId, name, addresses: [...dataAddresses], policy })),
     );
-    for (const { peerId } of others) {
+    const current = new Set(others.map(({ peerId }) => peerId));
+    for (const peerId of this.watched) {
+      if (current.has(peerId)) continue;
+      this.watched.delete(peerId);
+      this.net.release(peerId);
+    }
+    for (const peerId of current) {
       if (this.watched.has(peerId)) continue;
       this.watched.add(peerId);
       this.onLink(this.net.link(peerId, 'bulk'));

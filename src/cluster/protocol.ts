@@ -274,6 +274,9 @@ const STORE_METHODS = {
   /** These two access this node's status record. */
   readNote: method<None, StatusRecord | null>(ESSENTIAL),
   writeNote: method<StatusRecord>(ESSENTIAL),
+  /** These two access the status record of a removed node. The checksum is null if there is none. */
+  checksumNote: method<{ node: string }, number | null>(ESSENTIAL),
+  removeNote: method<{ node: string }>(ESSENTIAL),
   readLeader: method<None, LeaderRecord | null>(ESSENTIAL),
   writeLeader: method<LeaderRecord>(ESSENTIAL),
   /** Returns the cluster's incarnation. */

@@ -56,7 +56,7 @@ export class NetHost implements LinkContext, DialerContext {
   private readonly purpose: string;
   private readonly nonMembers: NonMemberServer | null;
   private readonly handlers = new Map<Traffic, Handler>();
-  /** Current and former peers, and any for which a link was requested. A link lives as long as the host. */
+  /** Current and former peers, and any for which a link was requested. A link lives until `release`. */
   private readonly known = new Map<string, KnownPeer>();
   /** Channels with a handshake in progress, or with a refusal that is still being delivered. */
   private readonly handshakes = new Set<FrameChannel>();
@@ -149,6 +149,11 @@ export class NetHost implements LinkContext, DialerContext {
   /** Returns the link to a peer. The same arguments give the same object, whether or not the peer is in the list. */
   link(peerId: string, traffic: Traffic): Link {
     return this.peerFor(peerId).links[traffic];
+  }
+
+  /** Frees the links of a peer that is no longer in the list. If it returns, it gets new ones. */
+  release(peerId: string): void {
+    if (this.known.get(peerId)?.allowed === false) this.known.delete(peerId);
   }
 
   /**

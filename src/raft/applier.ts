@@ -4,6 +4,7 @@
  *
  * A client is a member of the group, and a session is one run of its process, numbered by its storage. Each member
  * therefore has one session and nothing expires: a newer session replaces the older one, whose process is dead.
+ * Only the state machine can end a session, by retiring its client for ever.
  *
  * Keys of the stored state:
  * - `u/<key>`: an entry of the state machine
@@ -30,7 +31,7 @@ const sessionView = viewOf(sessionBytes);
 
 export type Outcome =
   | { readonly kind: 'applied'; readonly result: Uint8Array }
-  /** Not applied: the client has a newer session. */
+  /** Not applied: the client has a newer session, or is retired. */
   | { readonly kind: 'superseded' }
   /** Already applied, and the client has acknowledged the result. */
   | { readonly kind: 'forgotten' };
@@ -109,7 +110,8 @@ export class Applier {
   }
 
   private run(entry: Entry): Uint8Array {
-    const { result, changes } = this.machine.apply(entry.data, entry.index, entry.term);
+    const { result, changes, retiredClients } = this.machine.apply(entry.data, entry.index, entry.term);
+    if (retiredClients) for (const clientId of retiredClients) this.dropSession(clientId);
     for (const { key, value } of changes) {
       this.changes.set(machineKey(key), value);
       this.pendingBytes += key.length + (value?.byteLength ?? 0);
@@ -132,6 +134,7 @@ export class Applier {
     const held = this.sessions.get(entry.clientId);
     if (held !== undefined && held.number > entry.session) return null;
     if (held?.number === entry.session) return held;
+    if (held === undefined && this.machine.isRetired?.(entry.clientId)) return null;
     // Carry over `stored`, so that the next write deletes the old session's results.
     const session: ProposerSession = {
       number: entry.session,
@@ -142,6 +145,14 @@ export class Applier {
     this.sessions.set(entry.clientId, session);
     this.changedSessions.add(entry.clientId);
     return session;
+  }
+
+  private dropSession(clientId: string): void {
+    const session = this.sessions.get(clientId);
+    if (session === undefined) return;
+    this.sessions.delete(clientId);
+    this.changes.set(`c/${clientId}`, null);
+    for (const sequence of session.stored) this.changes.set(resultKey(clientId, sequence), null);
   }
 
   private addSession(clientId: string, session: ProposerSession): void {

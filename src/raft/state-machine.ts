@@ -23,8 +23,19 @@ export interface StateMachine {
    *
    * `term` is the term of the leader that appended the command. A command that is valid only under the leader that
    * proposed it can carry that leader's term for comparison.
+   *
+   * `retiredClients` are members for which `isRetired` is true from now on. Raft deletes their sessions.
    */
-  apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] };
+  apply(
+    command: Uint8Array,
+    index: number,
+    term: number,
+  ): { result: Uint8Array; changes: StateChange[]; retiredClients?: readonly string[] };
+  /**
+   * Returns true if the commands of a member without a session must be skipped: they may be duplicates. It must depend
+   * only on the state. By default no member is retired.
+   */
+  isRetired?(clientId: string): boolean;
   /**
    * Throws if a command must not enter the log, for example because some member could not decode it. The proposal is
    * rejected with that error. Called on the proposing member, against its current state. By default all commands are

@@ -151,13 +151,12 @@ function othersOf({ name, bootstrap }: NodeConfig, own: Registry, newest: Regist
     peerId: member.peerId,
     controlAddresses: [member.control],
   }));
-  const gone = new Set([name, ...newest.removedNodes().map((node) => node.name)]);
   const known = [...own.nodes(), ...newest.nodes()].map((node) => ({
     name: node.name,
     peerId: node.peerId,
     controlAddresses: node.controlAddresses,
   }));
   return [...new Map([...first, ...known].map((member) => [member.name, member])).values()].filter(
-    (member) => !gone.has(member.name),
+    (member) => member.name !== name && !newest.wasRemoved(member.name),
   );
 }

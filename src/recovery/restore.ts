@@ -157,10 +157,10 @@ function readBackupFile(file: string, clusterId: string): SavedState {
 function othersOf(self: SurvivorIdentity, registries: readonly Registry[]): OtherNode[] {
   const members = registries.flatMap((registry) => registry.nodes());
   const removed = registries.flatMap((registry) => registry.removedNodes());
-  const namesake =
-    removed.find(({ name }) => name === self.name) ??
-    members.find(({ name, peerId }) => name === self.name && peerId !== self.peerId);
-  if (namesake !== undefined) {
+  const hasNamesake =
+    registries.some((registry) => registry.wasRemoved(self.name)) ||
+    members.some(({ name, peerId }) => name === self.name && peerId !== self.peerId);
+  if (hasNamesake) {
     throw new ArchipelagoError(
       'exists',
       `the lost cluster had a node ${self.name} already, and node names cannot be reused`,

@@ -23,6 +23,7 @@ import { damageCommands } from './health/damage.ts';
 import { healthMuteCommands } from './health/mutes.ts';
 import { hasVolumeIds, scrubCommands } from './health/scrub.ts';
 import { drainCommands } from './nodes/drains.ts';
+import { forgettingCommands } from './nodes/forgotten.ts';
 import { membershipCommands } from './nodes/membership.ts';
 import { imageCommands, objectIndexCommands } from './object-index.ts';
 import { clientNodeCommands } from './ownership/client-nodes.ts';
@@ -60,6 +61,7 @@ export const COMMANDS = {
   ...ownershipCommands,
   ...holdCommands,
   ...clientNodeCommands,
+  ...forgettingCommands,
   ...namedWriterCommands,
   ...groupSnapshotCommands,
   ...exportSnapshotCommands,

@@ -12,6 +12,8 @@ import {
   accountIdentity,
   type Counters,
   counters,
+  type ForgottenShard,
+  forgottenShard,
   type GcRecord,
   gcRecord,
   type Invitation,
@@ -46,6 +48,7 @@ export interface Entries {
   readonly counters: Counters;
   readonly collection: GcRecord;
   readonly damage: DamageEntry;
+  readonly forgotten: ForgottenShard;
   readonly invitation: Invitation;
   readonly mute: HealthMute;
   readonly node: NodeRecord;
@@ -69,6 +72,7 @@ export const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Ki
   counters: { schema: counters, keyOf: () => 'c' },
   collection: { schema: gcRecord, keyOf: () => 'g' },
   damage: { schema: damageEntry, keyOf: damageKey },
+  forgotten: { schema: forgottenShard, keyOf: ({ shard }) => `b/${shard}` },
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
   mute: { schema: healthMute, keyOf: ({ code }) => `m/${code}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
@@ -89,6 +93,7 @@ export const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Ki
 
 const KINDS: Readonly<Record<string, keyof Entries>> = {
   a: 'account',
+  b: 'forgotten',
   c: 'counters',
   d: 'damage',
   e: 'siteRestore',

@@ -311,14 +311,27 @@ export const nodeRecord = z.strictObject({
   resumptions: counter.optional(),
   /** The host name, which must be known while the node is down. */
   host: z.string().optional(),
+  /** Set while the node has had `voter = false` since before its first start. */
+  neverVoted: z.literal(true).optional(),
 });
 
 export type NodeRecord = Frozen<z.output<typeof nodeRecord>>;
 
-/** Kept forever: a name is a member's identity in Raft, and must never be reused with another data directory. */
-export const removedNode = z.strictObject({ name: node, peerId: z.string(), controlAddresses: z.array(z.string()) });
+/** A name is a member's identity in Raft, and must never be reused with another data directory. */
+export const removedNode = z.strictObject({
+  name: node,
+  peerId: z.string(),
+  controlAddresses: z.array(z.string()),
+  /** Without it, the record is kept forever. */
+  neverVoted: z.literal(true).optional(),
+});
 
 export type RemovedNode = Frozen<z.output<typeof removedNode>>;
+
+/** A part of the Bloom filter in `nodes/forgotten.ts`. `bits` is base64. */
+export const forgottenShard = z.strictObject({ shard: counter, bits: z.string() });
+
+export type ForgottenShard = Frozen<z.output<typeof forgottenShard>>;
 
 /** Permission for one node to join. The join token contains the secret, and the registry stores only its hash. */
 export const invitation = z.strictObject({

@@ -22,6 +22,7 @@ import { type DamageEntry, isDamageInUse } from './health/damage.ts';
 import type { HealthMute } from './health/mutes.ts';
 import type { ScrubRecord } from './health/scrub.ts';
 import { isHidden } from './names.ts';
+import { isForgottenName, isForgottenPeer } from './nodes/forgotten.ts';
 import { checkRaise } from './nodes/membership.ts';
 import { OBJECT_INDEX_NAME } from './object-index.ts';
 import { InvalidRecord } from './packing.ts';
@@ -81,7 +82,7 @@ export class Registry implements StateMachine {
    * Applies one committed command. A rejected command returns an error result and changes nothing. An undecodable
    * command throws, and the node must stop: skipping it would make its state diverge from the other nodes.
    */
-  apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] } {
+  apply(command: Uint8Array, index: number, term: number): ReturnType<StateMachine['apply']> {
     const decoded = decodeAt(command, index);
     const before = previousRecords(this.state, decoded);
     const { outcome, result } = this.exclusively(() => this.executeOrRollBack(decoded, index, term));
@@ -92,7 +93,13 @@ export class Registry implements StateMachine {
     const hasEffect = (hasBasis(decoded) ? events : changes).length > 0 || decoded.type === 'noteAccountChange';
     if (hasEffect && 'ok' in outcome)
       this.commandListener?.({ command: decoded, value: outcome.ok, index, changes: events, before });
-    return { result, changes };
+    if (decoded.type !== 'forgetNodes') return { result, changes };
+    return { result, changes, retiredClients: decoded.names.filter((name) => this.isRetired(name)) };
+  }
+
+  /** Returns true for a forgotten node, and possibly for a name that no node ever had. */
+  isRetired(name: string): boolean {
+    return isForgottenName(this.state, name);
   }
 
   /**
@@ -326,7 +333,17 @@ export class Registry implements StateMachine {
     return this.state.allNodes().sort((a, b) => order(a.name, b.name));
   }
 
-  /** Returns the former members. */
+  /** Includes the forgotten nodes. It is exact for every node that has ever joined. */
+  wasRemoved(name: string): boolean {
+    return this.state.removedNode(name) !== undefined || this.isRetired(name);
+  }
+
+  /** Like `isRetired`, for a PeerId. */
+  isForgottenPeer(peerId: string): boolean {
+    return isForgottenPeer(this.state, peerId);
+  }
+
+  /** Returns the former members, except the forgotten ones. */
   removedNodes(): RemovedNode[] {
     return this.state.removedNodes();
   }

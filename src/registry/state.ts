@@ -19,6 +19,7 @@ import { InvalidRecord } from './packing.ts';
 import type {
   AccountIdentity,
   Counters,
+  ForgottenShard,
   GcRecord,
   Invitation,
   NodeRecord,
@@ -82,6 +83,7 @@ export class State {
   private readonly idsByClientNode = new IdGroups<string>();
   private readonly nodes = new Map<string, NodeRecord>();
   private readonly removed = new Map<string, RemovedNode>();
+  private readonly forgottenShards = new Map<number, ForgottenShard>();
   private readonly invitations = new Map<string, Invitation>();
   /** Indexed by entry key. */
   /** By account and name. An account without users has no entry. */
@@ -132,6 +134,8 @@ export class State {
       if (kind === 'damage') state.damageEntries.set(keyOf(kind, value), freeze(value));
     for (const { kind, value } of stored) if (kind === 'node') state.nodes.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'removedNode') state.loadRemoved(value);
+    for (const { kind, value } of stored)
+      if (kind === 'forgotten') state.forgottenShards.set(value.shard, freeze(value));
     for (const { kind, value } of stored) if (kind === 'invitation') state.invitations.set(value.id, freeze(value));
     for (const { kind, value } of stored) if (kind === 'user') state.setUser(value, freeze(value));
     for (const { kind, value } of stored) if (kind === 'token') state.tokens.set(value.tokenId, freeze(value));
@@ -166,6 +170,7 @@ export class State {
       ...(this.followed === null ? [] : [{ kind: 'standby', value: this.followed } as const]),
       ...Array.from(this.accountsByName.values(), (value) => ({ kind: 'account', value }) as const),
       ...Array.from(this.damageEntries.values(), (value) => ({ kind: 'damage', value }) as const),
+      ...Array.from(this.forgottenShards.values(), (value) => ({ kind: 'forgotten', value }) as const),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
       ...Array.from(this.schedulesById.values(), (value) => ({ kind: 'schedule', value }) as const),
       ...(this.secretForS3 === null ? [] : [{ kind: 's3Secret', value: { secret: this.secretForS3 } } as const]),
@@ -454,6 +459,20 @@ export class State {
     this.undo.set(this.nodes, name, undefined);
     this.pendingEvents.push({ kind: 'nodeRemoved', name });
     return frozen;
+  }
+
+  dropRemovedNode(removed: RemovedNode): void {
+    this.undo.set(this.removed, removed.name, undefined);
+    this.pendingWrites.set(keyOf('removedNode', removed), null);
+  }
+
+  forgottenShard(shard: number): ForgottenShard | undefined {
+    return this.forgottenShards.get(shard);
+  }
+
+  putForgottenShard(shard: ForgottenShard): void {
+    this.undo.set(this.forgottenShards, shard.shard, freeze(shard));
+    this.write('forgotten', shard);
   }
 
   putInvitation(invitation: Invitation): Invitation {

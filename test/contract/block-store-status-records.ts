@@ -21,6 +21,15 @@ export function blockStoreStatusRecordContract(name: string, open: () => Promise
       expect(await at.store.readStatusRecord('n10')).toBeNull();
     });
 
+    it("removes one node's record, also if it has none", async () => {
+      await at.store.removeStatusRecord('n1');
+      for (const node of ['n1', 'n2']) await at.store.writeStatusRecord(node, pattern(1, STATUS_RECORD_BYTES));
+      await at.other.removeStatusRecord('n1');
+      await at.other.removeStatusRecord('n1');
+      expect(await at.store.readStatusRecord('n1')).toBeNull();
+      expect(await at.store.readStatusRecord('n2')).not.toBeNull();
+    });
+
     it('lets an earlier writer of a record overwrite it', async () => {
       await at.store.writeStatusRecord('n1', pattern(1, STATUS_RECORD_BYTES));
       await at.other.writeStatusRecord('n1', pattern(2, STATUS_RECORD_BYTES));

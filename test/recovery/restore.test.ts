@@ -22,6 +22,7 @@ import { readCopies, removeSets } from '../../src/recovery/registry-backups.ts';
 import { restore } from '../../src/recovery/restore.ts';
 import { type Command, type CommandValues, propose, Registry, type StoredEntry } from '../../src/registry/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
+import { arrival, forgetting, removal } from '../registry/nodes/workers.ts';
 import { tokenNamed } from '../registry/tokens.ts';
 
 const CLUSTER_ID = 'a'.repeat(32);
@@ -309,6 +310,12 @@ describe('a backup', () => {
   it('does not list nodes that were removed before it', async () => {
     await lost.removeNode('n2');
     expect(await run(await lost.backUp())).toMatchObject({ removed: ['n1'] });
+  });
+
+  it('does not give the name of a forgotten node to the new one', async () => {
+    const commands = [{ type: 'raiseLevel', level: LATEST_LEVEL } as const, ...arrival(config.name)];
+    for (const command of [...commands, removal(config.name), forgetting(config.name)]) await lost.apply(command);
+    await expect(run(await lost.backUp())).rejects.toThrow('node names cannot be reused');
   });
 });
 

@@ -79,6 +79,7 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('resumeNode'), name: text, resumptions: counter }),
   shape({ type: fc.constant('placeNode'), name: text, zone: fc.option(text), voter: fc.boolean() }),
   shape({ type: fc.constant('recordHost'), name: text, host: text }),
+  shape({ type: fc.constant('forgetNodes'), names: fc.array(text, { maxLength: 3 }) }),
   shape({ type: fc.constant('finishImport'), id: volume }),
   shape({ type: fc.constant('clone'), snapshotId: volume, name: text, sizeBytes: fc.option(size), createdAt: text }),
   shape({
@@ -489,6 +490,7 @@ const TYPES: [Command['type'], number][] = [
   ['beginMaintenance', 2],
   ['resumeNode', 2],
   ['recordHost', 2],
+  ['forgetNodes', 1],
   ['acquireForGc', 4],
   ['exportSnapshot', 6],
   ['skipVolumeIds', 1],
@@ -557,6 +559,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, name: node, zone: intent.size === 1 ? null : name, voter: flag };
     case 'recordHost':
       return { type, name: node, host: name };
+    case 'forgetNodes':
+      return { type, names: [node] };
     case 'finishImport':
       return { type, id: volume };
     case 'cloneForAccount':

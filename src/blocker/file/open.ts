@@ -6,7 +6,7 @@ import { backupPartsIn } from './backup-parts.ts';
 import { pinStore } from './pin.ts';
 import { filesFor } from './reserve/files.ts';
 import { Reserve } from './reserve/reserve.ts';
-import { readStatusRecord, writeStatusRecord } from './status-records.ts';
+import { readStatusRecord, removeStatusRecord, writeStatusRecord } from './status-records.ts';
 import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts';
 import { readIncarnation, writeIncarnation } from './superblock.ts';
 import { systemFiles } from './system/file-system.ts';
@@ -41,6 +41,7 @@ async function openPinned(options: FileStoreOptions, pin: PinnedDirectory | unde
       await pin?.expectInPlace();
       await writeStatusRecord(files, directory, node, record);
     },
+    removeStatusRecord: (node: string) => removeStatusRecord(files, directory, node),
     incarnation: () => readIncarnation(files, directory, clusterId),
     beginIncarnation: (incarnation: number) => writeIncarnation(files, directory, clusterId, incarnation),
     backups: backupPartsIn(backupFiles, directory),

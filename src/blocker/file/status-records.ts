@@ -8,7 +8,7 @@ import { constants } from 'node:fs';
 import { ArchipelagoError, assert, crc32, isSystemError, readCounter, viewOf, writeCounter } from '../../base/index.ts';
 import { STATUS_RECORD_BYTES } from '../store.ts';
 import { STATUS_RECORDS } from './layout.ts';
-import { closeFile, openFile, syncData, syncDirectory } from './system/durability.ts';
+import { closeFile, openFile, syncData, syncDirectory, unlessGone, unlinkIfPresent } from './system/durability.ts';
 import type { FileSystem } from './system/file-system.ts';
 import { writeAll } from './system/transfer.ts';
 
@@ -54,6 +54,16 @@ export async function writeStatusRecord(
       for (const name of [`${directory}/${STATUS_RECORDS}`, directory]) await syncDirectory(files, name);
   } catch (error) {
     throw ArchipelagoError.from(error, `writing ${path}`);
+  }
+}
+
+export async function removeStatusRecord(files: FileSystem, directory: string, node: string): Promise<void> {
+  const path = `${directory}/${STATUS_RECORDS}/${node}`;
+  try {
+    unlinkIfPresent(files, path);
+    await unlessGone(syncDirectory(files, `${directory}/${STATUS_RECORDS}`));
+  } catch (error) {
+    throw ArchipelagoError.from(error, `removing ${path}`);
   }
 }
 

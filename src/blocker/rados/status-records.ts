@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { EVEN_WHEN_FULL, NOTE, WRITE_FULL } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';
-import { readObject } from './volume-log.ts';
+import { readObject, removeObject } from './volume-log.ts';
 
 /** The binding names objects by two integers below 2^53. These are 12 bytes of the hash of the node's name. */
 function numbersOf(node: string): [number, number] {
@@ -13,6 +13,10 @@ function numbersOf(node: string): [number, number] {
 
 export function readStatusRecord(client: RadosClient, node: string): Promise<Uint8Array | null> {
   return readObject(client, NOTE, ...numbersOf(node));
+}
+
+export async function removeStatusRecord(client: RadosClient, node: string): Promise<void> {
+  await removeObject(client, NOTE, ...numbersOf(node));
 }
 
 /** Writes even in a full cluster, because a node cannot start without writing its status record. */

@@ -33,7 +33,7 @@ import { findDownOsds } from './osds.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
 import { radosSpaceMeter } from './space-meter.ts';
-import { readStatusRecord, writeStatusRecord } from './status-records.ts';
+import { readStatusRecord, removeStatusRecord, writeStatusRecord } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
 import { readHeader, readLog, readObject, removeLog, sealAndReadLog, sealLog } from './volume-log.ts';
 import { RadosVolumeStore } from './volume-store.ts';
@@ -105,6 +105,10 @@ class RadosStore implements NodeStore {
 
   writeStatusRecord(node: string, record: Uint8Array): Promise<void> {
     return writeStatusRecord(this.client, node, record);
+  }
+
+  removeStatusRecord(node: string): Promise<void> {
+    return removeStatusRecord(this.client, node);
   }
 
   checkAccess(): Promise<void> {

@@ -112,7 +112,8 @@ export class Invitations implements NonMemberService {
     const { registry, clock } = this.options;
     return (
       registry.openInvitations(clock.wallMs()).length > 0 ||
-      registry.removedNodes().some((removed) => removed.peerId === peerId)
+      registry.removedNodes().some((removed) => removed.peerId === peerId) ||
+      registry.isForgottenPeer(peerId)
     );
   }
 
@@ -129,6 +130,7 @@ export class Invitations implements NonMemberService {
 
   private standing(peerId: string): Standing {
     const { registry, membership } = this.options;
+    if (registry.isForgottenPeer(peerId)) return { removed: true };
     const sender = [...registry.nodes(), ...registry.removedNodes()].find((each) => each.peerId === peerId);
     // Any peer is admitted while an invitation is open, and only members may learn the voters.
     return (sender && membership()?.standingOf(sender.name)) ?? { removed: false };
@@ -179,10 +181,9 @@ export class Invitations implements NonMemberService {
    */
   private listFirstMembers(joiner: string): FirstMember[] {
     const { registry, config } = this.options;
-    const removed = registry.removedNodes();
     const first = (config.bootstrap ?? config.join)?.members ?? [];
     const members = new Map(
-      first.filter(({ name }) => removed.every((each) => each.name !== name)).map((member) => [member.name, member]),
+      first.filter(({ name }) => !registry.wasRemoved(name)).map((member) => [member.name, member]),
     );
     for (const { name, peerId, controlAddresses, dataAddresses } of registry.nodes()) {
       const [control] = controlAddresses;

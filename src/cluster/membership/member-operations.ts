@@ -84,7 +84,7 @@ export class MemberOperations {
   private checkMember(name: string): void {
     const { registry, links } = this.options;
     const hint = 'list them with `archipelago cluster status`';
-    if (registry.removedNodes().some((removed) => removed.name === name)) {
+    if (registry.wasRemoved(name)) {
       throw new ArchipelagoError('not-found', `node '${name}' was removed before`, { hint });
     }
     links.member(name); // throws `not-found`
@@ -112,7 +112,7 @@ export class MemberOperations {
       return await links.call(other, 'removeNode', { node: name, force, ...addressedTo(registry, other) });
     } catch (error) {
       // The link may have closed before the response arrived.
-      if (registry.removedNodes().some((removed) => removed.name === name)) return this.view(name);
+      if (registry.wasRemoved(name)) return this.view(name);
       throw error;
     }
   }

@@ -116,10 +116,7 @@ export class Membership {
   /** Returns true if the node was removed and is no longer in the local view of Raft's configuration. */
   hasLeft(name: string): boolean {
     const { registry, raft } = this.options;
-    return (
-      registry.removedNodes().some((removed) => removed.name === name) &&
-      !namesIn(raft.coreStatus().configuration).has(name)
-    );
+    return registry.wasRemoved(name) && !namesIn(raft.coreStatus().configuration).has(name);
   }
 
   hintedVoters(): string[] {
@@ -169,7 +166,8 @@ export class Membership {
       if (needed.has(removed.name)) members.set(removed.name, removed);
       else members.delete(removed.name);
     }
-    return [...members.values()];
+    // The configured members may include forgotten ones. No change needs their vote.
+    return [...members.values()].filter(({ name }) => !registry.isRetired(name));
   }
 
   private schedule(): void {
@@ -207,13 +205,12 @@ export class Membership {
   private lead(status: CoreStatus): void {
     const { raft, registry, links, self, log } = this.options;
     if (!status.membershipSettled || status.transferTarget !== null) return;
-    const removed = new Set(registry.removedNodes().map(({ name }) => name));
     const { voters, learners } = status.configuration;
     // Raft's own members count too: a founding member that has never started is not in the registry, and recent commits
     // may not be applied yet. Only a removal drops a name, and permanently, so a stale view never makes a change that a
     // newer one must undo.
     const names = [...new Set([...voters, ...learners, ...registry.nodes().map(({ name }) => name)])].filter(
-      (name) => !removed.has(name),
+      (name) => !registry.wasRemoved(name),
     );
     const members = names.map((name): MemberView => {
       const progress = status.progress.get(name);

@@ -26,6 +26,7 @@ import { GcWorker } from '../../services/gc/worker.ts';
 import { jobMethods } from '../../services/jobs/handlers.ts';
 import { DrainMark } from '../../services/nodes/drain-mark.ts';
 import { Draining, type DrainingOptions } from '../../services/nodes/draining.ts';
+import { RemovedNodeSweeper } from '../../services/nodes/removed-node-sweeper.ts';
 import { SubstituteOwners } from '../../services/nodes/substitute-owners.ts';
 import { BackupWorkerHost } from '../../services/schedules/backups/host.ts';
 import { ScheduleWorker } from '../../services/schedules/worker.ts';
@@ -92,6 +93,7 @@ export function createServices(options: ServicesOptions) {
     new BackupSweeper(context),
     new ShrinkSweeper(context),
     new StandbyWorker(context),
+    new RemovedNodeSweeper(context),
   ]);
 
   const backupWorkers = new BackupWorkerHost(context);

@@ -20,6 +20,7 @@ import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { WriterPids } from '../../services/nbd-clients/writer-pids.ts';
+import { sweeperMethods } from '../../services/nodes/removed-node-sweeper.ts';
 import { DiskCacheWatch } from '../../services/probes/disk-cache.ts';
 import {
   type Binding,
@@ -183,6 +184,7 @@ export function serviceMethods(
     invalidateCopies: ({ sets }) => invalidateSets(data().store.backups, sets),
     readCopies: () => readCopies(data().store.backups),
     listCopies: async () => (await data().store.backups.listParts()).map(({ set }) => set),
+    ...sweeperMethods(() => data().store),
     ...inspectionMethods(data),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {

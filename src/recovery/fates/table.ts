@@ -198,9 +198,11 @@ export const FATES = {
   // The recovering node registers as at any start. All others become removed nodes.
   node: ['drop', 'ignore', 'omit', {
     ...same('name', 'peerId', 'controlAddresses', 'dataAddresses', 'livenessEpoch', 'alive', 'version'),
-    ...same('zone', 'voter', 'drained', 'resumptions', 'host'),
+    ...same('zone', 'voter', 'drained', 'resumptions', 'host', 'neverVoted'),
   }],
-  removedNode: ['keep', 'ignore', 'omit', same('name', 'peerId', 'controlAddresses')],
+  removedNode: ['keep', 'ignore', 'omit', same('name', 'peerId', 'controlAddresses', 'neverVoted')],
+  // The store's incarnation refuses the nodes that only the lost history has removed.
+  forgotten: ['keep', 'ignore', 'omit', same('shard', 'bits')],
   counters: ['reset', 'ignore', 'omit', {
     ...same('nextVolumeId', 'nextGeneration'),
     // The disk caches must start empty.

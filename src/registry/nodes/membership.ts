@@ -16,6 +16,7 @@ import { sealLostVolumes } from '../ownership/seal-requests.ts';
 import { counter, invitation, type NodeRecord, node, nodeAddresses, nodeRecord, removedNode } from '../records.ts';
 import type { State } from '../state.ts';
 import { withoutPlainDrain } from './drains.ts';
+import { isForgottenName, isForgottenPeer } from './forgotten.ts';
 
 /** Maximum number of open invitations. Each gives non-member peers access to the join protocol. */
 const MAX_INVITATIONS = 32;
@@ -58,9 +59,16 @@ export const membershipCommands = {
       if (zone !== null) refuseProblem(`zone ${quote(zone)}`, zoneProblem(zone));
       const known = state.node(name);
       if (known === undefined) throw refusal('not-found', `there is no node ${quote(name)}`);
-      const { zone: oldZone = null, voter: oldVoter = true, ...rest } = known;
+      const { zone: oldZone = null, voter: oldVoter = true, neverVoted, ...rest } = known;
       if (oldZone === zone && oldVoter === voter) return known;
-      return state.putNode({ ...rest, ...(zone !== null && { zone }), ...(!voter && { voter }) });
+      // The leader promotes only a node that has started, and then sees this setting too.
+      const isNew = known.livenessEpoch === NEVER_STARTED && supports(state.level, 'forgottenNodes');
+      return state.putNode({
+        ...rest,
+        ...(zone !== null && { zone }),
+        ...(!voter && { voter }),
+        ...(!voter && (neverVoted || isNew) && { neverVoted: true }),
+      });
     },
     FEATURES.placement,
   ),
@@ -173,6 +181,8 @@ export const membershipCommands = {
       checkAddresses(command.controlAddresses);
       const removed = state.removedNode(name);
       if (removed !== undefined) return removed;
+      if (isForgottenName(state, name))
+        return { name, peerId: command.peerId, controlAddresses: command.controlAddresses };
       const record = state.node(name);
       if (record !== undefined && state.allNodes().length === 1) {
         throw refusal('conflict', `node ${quote(name)} is the last one`, '`archipelago down` stops it');
@@ -194,7 +204,9 @@ export const membershipCommands = {
       dropWritersAt(state, name);
       sealLostVolumes(state, name);
       const { peerId, controlAddresses } = record ?? command;
-      return state.removeNode({ name, peerId, controlAddresses });
+      const neverVoted =
+        supports(state.level, 'forgottenNodes') && (record?.neverVoted || record?.livenessEpoch === NEVER_STARTED);
+      return state.removeNode({ name, peerId, controlAddresses, ...(neverVoted && { neverVoted }) });
     },
   ),
 
@@ -243,6 +255,13 @@ function checkIdentityIsNew(state: State, name: string, peerId: string): void {
     throw refusal(
       'removed',
       `node ${quote(name)} was removed from the cluster, and its name is not used again`,
+      'let it join as a new node, under another name and with an empty directory',
+    );
+  }
+  if (isForgottenName(state, name) || isForgottenPeer(state, peerId)) {
+    throw refusal(
+      'removed',
+      `the name ${quote(name)} or the identity ${peerId} matches a node that was removed from the cluster`,
       'let it join as a new node, under another name and with an empty directory',
     );
   }

@@ -52,6 +52,8 @@ export const recoveryCommands = {
         };
         state.putVolume({ record: recovered, acquired: null });
       }
+      // The surviving node becomes the only voter, whatever its settings.
+      for (const { neverVoted, ...node } of state.allNodes()) if (neverVoted) state.putNode(node);
       // The scopes of these removals may have members that this registry lacks.
       dropRemovalsBefore(state, Number.POSITIVE_INFINITY);
       // The lost registry may have ended a mute. None exists below level 5.

@@ -87,6 +87,7 @@ const NODE_EVENTS = {
   noteWriters: null,
   signOut: null,
   recordHost: null,
+  forgetNodes: null,
   expireNode: ({ command: { node }, changes }, { lostOwners }) =>
     nodeEvent(
       'node.failed',

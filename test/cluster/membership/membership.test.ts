@@ -7,7 +7,7 @@ import { afterEach, expect, it } from 'vitest';
 import { Prng, silentLog } from '../../../src/base/index.ts';
 import type { ClusterLinks } from '../../../src/cluster/cluster-links.ts';
 import { Membership } from '../../../src/cluster/membership/membership.ts';
-import { type Command, propose, Registry } from '../../../src/registry/index.ts';
+import { type Command, LATEST_LEVEL, propose, Registry } from '../../../src/registry/index.ts';
 import { Cluster } from '../../raft/support/cluster.ts';
 import { hashOf } from '../../registry/harness.ts';
 
@@ -20,6 +20,8 @@ class World {
   readonly toldRemoved = new Set<string>();
   cluster!: Cluster;
   linkRefreshes = 0;
+  /** The members to which each node has links. */
+  readonly linked = new Map<string, string[]>();
   private made: Registry | null = null;
 
   static async start(seed: number): Promise<World> {
@@ -43,18 +45,24 @@ class World {
     return world;
   }
 
-  async open(name: string, bootstrap: readonly string[] = []): Promise<void> {
+  async open(name: string, bootstrap: readonly string[] = [], configured = FIRST): Promise<void> {
     const raft = await this.cluster.open(name, { bootstrap });
     const registry = this.made as Registry;
     this.registries.set(name, registry);
     const links = {
-      setMembers: () => void this.linkRefreshes++,
+      setMembers: (members: readonly { name: string }[]) => {
+        this.linkRefreshes++;
+        this.linked.set(
+          name,
+          members.map((member) => member.name),
+        );
+      },
       isConnected: (other: string) =>
         this.cluster.members.has(other) && !this.hasLeft(name, other) && !this.hasLeft(other, name),
       requestOnce: (asked: { peerId: string }) =>
         Promise.resolve(Buffer.from(JSON.stringify({ removed: this.hasLeft(asked.peerId.slice(4), name) }))),
     } as unknown as ClusterLinks;
-    const first = FIRST.map((each) => ({ name: each, peerId: `peer${each}`, controlAddresses: [] }));
+    const first = configured.map((each) => ({ name: each, peerId: `peer${each}`, controlAddresses: [] }));
     const membership = new Membership({
       self: name,
       config: { clusterId: 'c', voter: true, replaceVoterAfterMs: 60_000, raft: { electionTimeoutMs: 1_000 } },
@@ -93,13 +101,13 @@ class World {
       peerId: `peer${name}`,
       controlAddresses: [],
       dataAddresses: [],
-      version: '1',
+      version: '1.0.0',
     });
   }
 
   async redeemed(via: string, name: string): Promise<void> {
     await this.do(via, { type: 'invite', invitation: INVITATION, nowMs: 1 });
-    const who = { name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' };
+    const who = { name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1.0.0' };
     await this.do(via, {
       type: 'redeem',
       invitationId: INVITATION.id,
@@ -155,6 +163,27 @@ it('adds nodes as learners, promotes them when their number allows, and removes 
   // A learner keeps reporting its last leader.
   await world.reach('n1', 'n1 n2 n3 + n4');
   await world.removed('n1', 'n4');
+  await world.cluster.until(() => world.toldRemoved.has('n4'), 'n4 is told');
+});
+
+it('drops a forgotten learner from the configuration and the links, and notifies it when it returns', async () => {
+  world = await World.start(1);
+  await world.do('n1', { type: 'raiseLevel', level: LATEST_LEVEL });
+  await world.redeemed('n1', 'n4');
+  await world.do('n1', { type: 'placeNode', name: 'n4', zone: null, voter: false });
+  await world.open('n4');
+  await world.started('n4');
+  await world.reach('n1', 'n1 n2 n3 + n4');
+  await world.close('n4');
+  // Both apply before the leader changes the configuration.
+  await Promise.all([world.removed('n1', 'n4'), world.do('n1', { type: 'forgetNodes', names: ['n4'] })]);
+  expect(world.registries.get('n1')!.removedNodes()).toEqual([]);
+  await world.reach('n1', 'n1 n2 n3');
+  await world.close('n2');
+  await world.open('n2', FIRST, [...FIRST, 'n4']);
+  await world.cluster.pass(3_000);
+  expect(world.linked.get('n2')).toEqual(FIRST);
+  await world.open('n4');
   await world.cluster.until(() => world.toldRemoved.has('n4'), 'n4 is told');
 });
 

@@ -58,6 +58,7 @@ const validValues = (version: Version): Overrides => ({
     'target.location': `/${version}`,
   }),
   'collection.suspended': undefined,
+  'forgotten.shard': 1,
   'invitation.id': 'id',
   'mute.code': 'code',
   'promotion.id': 'id',
