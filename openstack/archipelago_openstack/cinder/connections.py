@@ -5,7 +5,8 @@ open fences the host. All attachments of one host share the open, so the invaria
 Cinder's database has an attachment that uses the node.
 
 Cinder writes that database after the driver has returned, which leaves three races:
-- A new attachment has no connector yet. A detach therefore first waits until the database shows it.
+- A new attachment has no connector yet. A detach therefore first waits until the database shows it. If it never does,
+  because Nova has given up, the open is closed.
 - Two concurrent detaches each count the other's attachment. Their close is deferred, and decided again at the volume's
   next attachment, which is that of an evacuation, and with each report to the scheduler.
 - A repeated detach may still run when its attachment is gone, and must not take a new one with an equal connector for
@@ -19,6 +20,7 @@ from __future__ import annotations
 import logging
 import time
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from cinder import context, db, objects
@@ -37,14 +39,25 @@ RECORDING_SECONDS = 20
 MOVE_SECONDS = 10
 
 
+@dataclass(frozen=True)
+class Unrecorded:
+    """An open whose connector Cinder is about to record."""
+
+    entry: Entry
+    node: str
+    # The attachments without a connector, of which one gets it.
+    reserved: set[str]
+    deadline: float
+
+
 class Connections:
     def __init__(self, volumes: Volumes, socket: str, host_nodes: Mapping[str, str]) -> None:
         self._volumes = volumes
         self._api = volumes.api
         self._socket = socket
         self._host_nodes = {host.lower(): node for host, node in host_nodes.items()}
-        # By volume id: the attachments without a connector, of which one is being recorded, and the deadline for that.
-        self._unrecorded: dict[str, tuple[set[str], float]] = {}
+        # By volume id.
+        self._unrecorded: dict[str, Unrecorded] = {}
         # By volume id: the nodes whose open a detach has left for another attachment, or a failed attach has left.
         self._deferred: dict[str, tuple[Entry, set[str]]] = {}
 
@@ -62,11 +75,11 @@ class Connections:
             except ArchipelagoError as error:
                 # The open may exist, and Cinder calls no detach for a failed attachment.
                 if error.code in TRANSIENT_CODES:
-                    self._deferred.setdefault(volume.id, (entry, set()))[1].add(node)
+                    self._defer(volume.id, entry, node)
                 raise
             reserved = {each.id for each in attachments if not each.connector}
             if reserved and is_recorded:
-                self._unrecorded[volume.id] = (reserved, time.monotonic() + RECORDING_SECONDS)
+                self._unrecorded[volume.id] = Unrecorded(entry, node, reserved, time.monotonic() + RECORDING_SECONDS)
         details = {"node": node, "reconnect_seconds": view["reconnectSeconds"], "read_only": is_read_only}
         return self._describe(view["guestExport"], discard=True, **details)
 
@@ -125,13 +138,21 @@ class Connections:
 
     def _read_attachments(self, volume_id: str) -> list[Any]:
         """Waits for an attachment that Cinder is recording."""
-        reserved, deadline = self._unrecorded.pop(volume_id, (set(), 0.0))
+        pending = self._unrecorded.pop(volume_id, None)
         while True:
             attachments = _list_attachments(volume_id)
-            is_recorded = any(each.connector for each in attachments if each.id in reserved)
-            if is_recorded or not reserved & {each.id for each in attachments} or time.monotonic() > deadline:
+            candidates = [each for each in attachments if pending and each.id in pending.reserved]
+            if pending is None or any(each.connector for each in candidates):
+                return attachments
+            if not candidates or time.monotonic() > pending.deadline:
+                # An attachment of Cinder's old API is in use without a connector.
+                if all(each.attach_status == "reserved" for each in candidates):
+                    self._defer(volume_id, pending.entry, pending.node)
                 return attachments
             time.sleep(0.1)
+
+    def _defer(self, volume_id: str, entry: Entry, node: str) -> None:
+        self._deferred.setdefault(volume_id, (entry, set()))[1].add(node)
 
     def _read_hosts(self) -> dict[str, set[str]]:
         hosts = {each["host"].lower(): set(each["nodes"]) for each in self._api.get("hosts")}

@@ -168,7 +168,7 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
         entry = self._volumes.get(volume)
         self._volumes.revert(entry, self._volumes.get(snapshot))
         # A revert also restores the size, which for a managed snapshot need not be whole GiB.
-        self._volumes.resize(volume, entry, volume.size)
+        self._api.post("volumes", entry.ref, "resize", body={"size": volume.size * GIB})
 
     def snapshot_revert_use_temp_snapshot(self) -> bool:
         """A revert is atomic."""

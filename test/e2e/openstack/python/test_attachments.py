@@ -123,6 +123,23 @@ class Attachments(CinderTest):
         self.driver.get_volume_stats(refresh=True)
         self.assertEqual(open_nodes(volume), [])
 
+    def test_closes_the_open_of_an_attachment_that_nova_has_given_up(self):
+        volume = self.create()
+        reserved = self.api.attachment_create(self.context, self.reload(volume), str(uuid.uuid4()))
+        self.driver.initialize_connection(volume, {"host": "compute2"})
+        self.detach(reserved)
+        self.assertEqual(open_nodes(volume), ["n2"])
+        self.driver.get_volume_stats(refresh=True)
+        self.assertEqual(open_nodes(volume), [])
+
+    def test_keeps_the_open_of_an_attachment_of_the_old_api(self):
+        volume = self.create()
+        self.api.attach(self.context, volume, str(uuid.uuid4()), None, "/dev/vdb", "rw")
+        with mock.patch("archipelago_openstack.cinder.connections.RECORDING_SECONDS", 0):
+            self.driver.initialize_connection(volume, {"host": "compute2"})
+        self.driver.get_volume_stats(refresh=True)
+        self.assertEqual(open_nodes(volume), ["n2"])
+
     def detach_concurrently(self, volume):
         """Both calls of the driver precede both changes of the database. Returns a guest of that host."""
         attachments = [self.attach(volume, "compute2") for _ in range(2)]

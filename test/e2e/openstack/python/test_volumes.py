@@ -5,7 +5,7 @@ from unittest import mock
 
 from archipelago_openstack.cinder.volumes import name_of
 from cinder import db, exception, objects
-from cinder.volume import group_types
+from cinder.volume import group_types, qos_specs
 from cinder_services import HOST, CinderTest, eventually
 
 from cluster import GIB, MIB, admin, names, read, show, write
@@ -22,8 +22,11 @@ class Volumes(CinderTest):
         self.assertEqual((read(from_snapshot.name, MIB, 5), read(clone.name, MIB, 5)), (b"first", b"later"))
         self.assertEqual(show(from_snapshot.name)["size"], 2 * GIB)
 
+        unsupported = qos_specs.create(self.context, str(uuid.uuid4()), {"read_iops_sec": "5"})
+        qos_specs.associate_qos_with_type(self.context, unsupported.id, volume.volume_type_id)
         self.api.revert_to_snapshot(self.context, self.reload(volume), snapshot)
         self.settle(volume)
+        qos_specs.disassociate_all(self.context, unsupported.id)
         self.assertEqual(read(volume.name, MIB, 5), b"first")
         self.api.extend(self.context, self.reload(volume), 3)
         self.assertEqual((self.settle(volume).size, show(volume.name)["size"]), (3, 3 * GIB))
