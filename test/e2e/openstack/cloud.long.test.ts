@@ -3,12 +3,15 @@ import { afterAll, beforeAll, describe } from 'vitest';
 import { Ending } from '../../../chaos/process/ending.ts';
 import { requireTools } from '../../support/tools.ts';
 import { usePackage } from '../support/host-setup.ts';
+import { testChurn } from './cloud/churn.ts';
 import { CLOUD_TOOLS, OpenStackCloud } from './cloud/cloud.ts';
 import { testGuide } from './cloud/guide.ts';
+import { testTempest } from './cloud/tempest.ts';
+import { testTiming } from './cloud/timing.ts';
 
 const TIMEOUT_MS = 60 * 60_000;
 
-requireTools(CLOUD_TOOLS)('OpenStack', { timeout: TIMEOUT_MS }, () => {
+requireTools(CLOUD_TOOLS)('OpenStack', () => {
   const packagedHost = usePackage();
   const ending = new Ending();
   let cloud: OpenStackCloud;
@@ -19,5 +22,8 @@ requireTools(CLOUD_TOOLS)('OpenStack', { timeout: TIMEOUT_MS }, () => {
   }, TIMEOUT_MS);
   afterAll(() => ending.run());
 
-  describe('guide', () => testGuide(() => cloud));
+  describe('guide', { timeout: TIMEOUT_MS }, () => testGuide(() => cloud));
+  describe('churn', { timeout: TIMEOUT_MS }, () => testChurn(() => cloud));
+  describe('tempest', { timeout: TIMEOUT_MS }, () => testTempest(() => cloud));
+  describe('timing', { timeout: TIMEOUT_MS }, () => testTiming(() => cloud));
 });
