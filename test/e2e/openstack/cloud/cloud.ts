@@ -4,14 +4,13 @@
  */
 import { writeFileSync } from 'node:fs';
 import { NAMESPACE_PREFIX } from '../../../../chaos/ceph/cluster.ts';
-import type { ClusterStatus } from '../../../../chaos/process/cluster.ts';
 import type { AtEnd } from '../../../../chaos/process/ending.ts';
 import { resumingBootSector } from '../../../../chaos/process/qemu/guest.ts';
 import { readSections, type Step, stepsOf } from '../../support/guide.ts';
 import type { Host } from '../../support/host.ts';
+import { readPoolBytes, waitForVoters } from '../../support/host-cluster.ts';
 import { SETUP_TOOLS, type usePackage } from '../../support/host-setup.ts';
 import { Hosts } from '../../support/hosts.ts';
-import { RADOS_BYTES } from '../../support/store-bytes.ts';
 import { eventually } from '../../support/wait.ts';
 import { AS_ADMIN, CONTROLLER_SCRIPTS, computeScript, KEYSTONE_URL } from './services.ts';
 
@@ -151,17 +150,12 @@ export class OpenStackCloud {
     await eventually(what, succeeds, WAIT_MS);
   }
 
-  async waitForVoters(): Promise<void> {
-    await eventually('all nodes are up and vote', async () => {
-      const { nodes } = await this.get<ClusterStatus>('cluster');
-      return nodes.every(({ lease, role }) => lease && role === 'voter');
-    });
+  waitForVoters(): Promise<void> {
+    return waitForVoters(() => this.get('cluster'));
   }
 
-  /** The total size of the cluster's RADOS objects, according to Ceph. */
-  async poolBytes(): Promise<number> {
-    const place = `/etc/ceph/ceph.conf archipelago ${NAMESPACE} maps blocks`;
-    return Number(await this.run(`python3 - ${place} <<'END'\n${RADOS_BYTES}\nEND`));
+  poolBytes(): Promise<number> {
+    return readPoolBytes(this.host(1), NAMESPACE);
   }
 
   /** Writes a file of 4 MiB. Glance and Cinder check its partition table. */

@@ -2,15 +2,13 @@
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NAMESPACE_PREFIX } from '../../../../chaos/ceph/cluster.ts';
-import type { ClusterStatus } from '../../../../chaos/process/cluster.ts';
 import type { AtEnd } from '../../../../chaos/process/ending.ts';
 import { CEPH_TOOLS } from '../ceph.ts';
 import { readSections, stepsOf, typeStep } from '../guide.ts';
 import type { Host } from '../host.ts';
+import { readPoolBytes, waitForVoters } from '../host-cluster.ts';
 import { SETUP_TOOLS, type usePackage } from '../host-setup.ts';
 import { Hosts, type Variant } from '../hosts.ts';
-import { RADOS_BYTES } from '../store-bytes.ts';
-import { eventually } from '../wait.ts';
 
 /** For `requireTools`. */
 export const GANETI_TOOLS = [...SETUP_TOOLS, ...CEPH_TOOLS, 'host-variants'];
@@ -144,16 +142,11 @@ export class GanetiCloud {
     await this.waitForVoters();
   }
 
-  async waitForVoters(): Promise<void> {
-    await eventually('all nodes are up and vote', async () => {
-      const { nodes } = await this.get<ClusterStatus>('cluster');
-      return nodes.every(({ lease, role }) => lease && role === 'voter');
-    });
+  waitForVoters(): Promise<void> {
+    return waitForVoters(() => this.get('cluster'));
   }
 
-  /** The total size of the cluster's RADOS objects, according to Ceph. */
-  async poolBytes(): Promise<number> {
-    const place = `/etc/ceph/ceph.conf archipelago ${NAMESPACE} maps blocks`;
-    return Number(await this.run(`python3 - ${place} <<'END'\n${RADOS_BYTES}\nEND`));
+  poolBytes(): Promise<number> {
+    return readPoolBytes(this.host(1), NAMESPACE);
   }
 }
