@@ -24,7 +24,7 @@ import { AccountShares } from './shares.ts';
 import { bucketPages, deleteTemporaryUrlKeys, EVERYTHING, removalOf } from './url-keys.ts';
 import { whileVacant } from './vacancy.ts';
 
-/** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
+/** An expired object cannot be deleted, and may occupy its container until the index owner's next maintenance run. */
 const STALL_RETRY = { timeoutMs: 60_000, intervalMs: 500 };
 
 type AccountId = Readonly<Record<'name' | 'accountId', string>>;

@@ -1,8 +1,9 @@
 /** Removed accounts, purges, usage and keys, through the admin handlers and the object gateway. */
 import { createHmac } from 'node:crypto';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ACCOUNT_LABEL, USERS_LOST_LABEL } from '../../../src/base/index.ts';
 import { REVOCATION_MS } from '../../../src/objects/auth/authentication.ts';
+import { ExpirySweep } from '../../../src/objects/index/expiry-sweep.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import type { Request, RequestHeaders } from '../../gateway/swift/client.ts';
 import { settle } from '../../objects/support.ts';
@@ -244,7 +245,9 @@ describe.each([3, 4])('at feature level %d', (level) => {
     expect(await statusOf({ method: 'HEAD', path: REPORT }, heir)).toBe(200);
   });
 
-  it('a purge waits for an expired object to be swept, but times out', async () => {
+  it('a purge waits for an index owner that leaves an expired object to its sweep, but times out', async () => {
+    const sweepContainer = vi.spyOn(ExpirySweep.prototype, 'sweepContainer').mockResolvedValue();
+    onTestFinished(() => sweepContainer.mockRestore());
     await cluster.store(anna, { method: 'PUT', path: 'demo/box/brief', headers: { 'x-delete-after': '1' }, body: 'x' });
     await expect(purge()).rejects.toMatchObject({
       code: 'conflict',

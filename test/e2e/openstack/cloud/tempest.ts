@@ -34,7 +34,7 @@ const ADD_BACKEND = `
 
 const settingsOf = (image: string, flavor: string) =>
   appendSettings('tempest.conf', {
-    oslo_concurrency: { lock_path: '/root/tempest' },
+    oslo_concurrency: { lock_path: '/run/lock' },
     auth: {
       admin_username: 'admin',
       admin_password: PASSWORD,
