@@ -258,7 +258,7 @@ function copies(source: string, target: string): Operation[] {
     ],
     status: 201,
     changesState: true,
-    discloses: isSnapshot ? ['etag'] : ['etag', 'metadata'],
+    discloses: isSnapshot ? (['etag'] as const) : (['etag', 'metadata'] as const),
     writes: [`${target}/new`, isSnapshot ? SNAPSHOT_CONTENT : contentOf(source)],
   } as const;
   const destination = { destination: `${targetContainer}/new`, ...account('destination-account', targetAccount) };
