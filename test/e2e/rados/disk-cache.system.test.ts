@@ -92,6 +92,7 @@ requireTools([...CEPH_TOOLS, ...STALLING_DISK_TOOLS])('the disk cache', () => {
     await cluster.start('n1');
     await cluster.ready();
     await restartAsOwner(cluster, 'disk');
+    await eventually('the index is loaded', async () => (await counter(cluster, 'n1', 'used_bytes')) > 0);
     expect(await verify(cluster, 'disk', 'n1', second)).toBeGreaterThan(0);
 
     await eventually('n1 has probed its new data process', async () => {
