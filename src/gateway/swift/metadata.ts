@@ -29,9 +29,14 @@ type Level = 'account' | 'container' | 'object';
 
 export const isUserMetadata = (name: string) => name.startsWith('x-object-meta-');
 
-/** As in Swift, an object keeps user metadata that a request sends with an empty value. */
-export function keepEmptyValues(metadata: Headers, headers: HttpRequest['headers']): Headers {
-  const empty = Object.keys(metadata).filter((name) => isUserMetadata(name) && firstHeader(headers, name) === '');
+/**
+ * As in Swift, an object keeps user metadata that a request sends with an empty value. In a copy, an empty value
+ * removes an entry of the `source`, on which clients of version 0.6.0 may rely.
+ */
+export function keepEmptyValues(metadata: Headers, headers: HttpRequest['headers'], source: Headers = {}): Headers {
+  const empty = Object.keys(metadata).filter(
+    (name) => isUserMetadata(name) && firstHeader(headers, name) === '' && !(name in source),
+  );
   return { ...metadata, ...Object.fromEntries(empty.map((name) => [name, EMPTY_VALUE])) };
 }
 

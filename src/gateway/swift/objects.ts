@@ -119,7 +119,7 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
   const { source, ...committed } = await core.copyObject(
     context,
     { from, to, asManifest, isMove, version, keepsPolicy, keepsAccess },
-    ({ bytes }, wallMs) => {
+    ({ bytes, metadata }, wallMs) => {
       // `If-None-Match: *` applies to the target, and HTTP's other conditions to the source.
       const { noneMatch, ...others } = conditionsOf(headers);
       const isCreateOnly = noneMatch?.includes('*') === true;
@@ -127,13 +127,14 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
       return {
         conditions: { ...copyTargetConditions(headers), ...(isCreateOnly && { noneMatch: ['*'] }) },
         fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
-        ...changeOf(request, wallMs),
+        ...changeOf(request, wallMs, metadata?.headers),
         isFresh,
         range: ranges.length === 1 ? ranges[0]! : null,
       };
     },
   );
-  const metadata = core.mergeHeaders(isFresh ? {} : (source.metadata?.headers ?? {}), metadataOf(request));
+  const before = source.metadata?.headers ?? {};
+  const metadata = core.mergeHeaders(isFresh ? {} : before, metadataOf(request, before));
   return created(committed, {
     ...Object.fromEntries(Object.entries(metadata).filter(([name]) => isUserMetadata(name))),
     'x-copied-from': encodeURI(`${from.container}/${from.name}`),
@@ -148,16 +149,16 @@ function guessType(name: string): string {
   return type === 'audio/wav' ? 'audio/x-wav' : type;
 }
 
-function changeOf(request: SwiftRequest, wallMs: number) {
+function changeOf(request: SwiftRequest, wallMs: number, source?: core.Headers) {
   const contentType = firstHeader(request.headers, 'content-type') || null;
-  return { headers: metadataOf(request), contentType, deleteAt: parseExpiry(request.headers, wallMs) };
+  return { headers: metadataOf(request, source), contentType, deleteAt: parseExpiry(request.headers, wallMs) };
 }
 
 /** In the merge and the move of Pithos, an empty value removes an entry. */
-function metadataOf({ method, headers, query }: SwiftRequest): core.Headers {
+function metadataOf({ method, headers, query }: SwiftRequest, source?: core.Headers): core.Headers {
   const metadata = parseMetadata('object', headers);
   const isPithos = query.has('update') || method === 'MOVE' || headers['x-move-from'] !== undefined;
-  return isPithos ? metadata : keepEmptyValues(metadata, headers);
+  return isPithos ? metadata : keepEmptyValues(metadata, headers, source);
 }
 
 function created(committed: core.Committed, headers: HttpResponse['headers'] = {}): HttpResponse {

@@ -145,6 +145,22 @@ it('a container with only expired objects can be removed before the sweep', asyn
   expect((await send('DELETE', 'demo/empty')).status).toBe(204);
 });
 
+it("the removal of a container with only expired objects does not depend on another container's backlog", async () => {
+  const upload = (path: string, seconds: string) =>
+    send('PUT', `demo/${path}`, { headers: { 'x-delete-after': seconds }, body: '' });
+  for (let index = 0; index < 1000; index++) await upload(`box/${index}`, '5');
+  for (let index = 0; index < 101; index++) await upload(`empty/${index}`, '9');
+  tenants.clock.advance(9000);
+  expect((await send('DELETE', 'demo/empty')).status).toBe(204);
+});
+
+it('the removal of a container sweeps at most 1,000 expired objects', async () => {
+  for (let index = 0; index < 1001; index++)
+    await send('PUT', `demo/empty/${index}`, { headers: { 'x-delete-after': '5' }, body: '' });
+  tenants.clock.advance(5000);
+  for (const status of [409, 204]) expect((await send('DELETE', 'demo/empty')).status).toBe(status);
+});
+
 describe('user metadata', () => {
   const valuesOf = (headers: Record<string, unknown>) => ['a', 'b'].map((key) => headers[`x-object-meta-${key}`]);
   const stored = async (name: string) => valuesOf((await send('HEAD', `demo/box/${name}`)).headers);
@@ -159,6 +175,16 @@ describe('user metadata', () => {
     expect(await stored('new')).toEqual([undefined, ' ']);
     await send('POST', 'demo/box/new?update', { headers: { 'x-object-meta-b': '' } });
     expect(await stored('new')).toEqual([undefined, undefined]);
+  });
+
+  it.each([
+    ['COPY', 'new', { destination: 'box/copy' }],
+    ['PUT', 'copy', { 'x-copy-from': 'box/new' }],
+  ])('with an empty value in a copy by %s is removed only if the source has it', async (method, name, otherEnd) => {
+    await send('POST', 'demo/box/new', { headers: { 'x-object-meta-b': '2' } });
+    const headers = { ...otherEnd, 'x-object-meta-a': '', 'x-object-meta-b': '' };
+    expect(valuesOf((await send(method, `demo/box/${name}`, { headers })).headers)).toEqual([' ', undefined]);
+    expect(await stored('copy')).toEqual([' ', undefined]);
   });
 
   it.each([
