@@ -118,20 +118,32 @@ class Connections:
     def close_abandoned(self, backend: str) -> None:
         """An open with a client stays, because the database may have been restored to an earlier state."""
         records = objects.VolumeList.get_all_by_host(context.get_admin_context(), backend)
-        opened = {row["name"] for row in self._volumes.list(kind="volume", state="open", fields="name")}
-        hosts = self._read_hosts()
+        try:
+            rows, hosts = list(self._volumes.list(kind="volume", state="open", fields="id,name")), self._read_hosts()
+        except ArchipelagoError as error:
+            LOG.warning("Cannot search for abandoned opens: %s", error)
+            return
+        names, ids = {row["name"] for row in rows}, {row["id"] for row in rows}
         for volume in records:
-            if volume.name in opened and not _may_be_copied(volume):
-                self._close_idle(volume, hosts)
+            # This saves the requests of `find` for each volume that is not open.
+            may_be_open = volume.name in names or (volume.provider_id or "").partition("/")[2] in ids
+            if may_be_open and not _may_be_copied(volume):
+                try:
+                    self._close_idle(volume, hosts)
+                except ArchipelagoError as error:
+                    LOG.warning("Cannot close the abandoned opens of volume %s: %s", volume.id, error)
 
     def _close_idle(self, volume: Any, hosts: Mapping[str, set[str]]) -> None:
-        view = self._api.get("volumes", volume.name)
+        entry = self._volumes.find(volume)
+        if entry is None:
+            return
+        view = self._api.get("volumes", entry.ref)
         attachments = [each for each in _list_attachments(volume.id) if each.connector or each.attach_time]
         used = [_nodes_of(each, hosts) for each in attachments]
         # An attachment of Cinder's old API may lack its host.
         if all(used):
             busy = {client["node"] for client in view["attached"]} | set(view.get("unresponsiveNodes", []))
-            self._close(self._volumes.entry_of(view), set(view["hold"]["sticky"]).difference(busy, *used))
+            self._close(entry, set(view["hold"]["sticky"]).difference(busy, *used))
 
     def _describe(self, export: str, **details: object) -> dict[str, Any]:
         return {"driver_volume_type": PROTOCOL, "data": {"socket": self._socket, "export": export, **details}}

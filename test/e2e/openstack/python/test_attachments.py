@@ -11,7 +11,7 @@ from cinder import context, exception, objects
 from cinder_services import CinderTest
 from eventlet.event import Event
 
-from cluster import GIB, names, read, show, socket_of
+from cluster import GIB, admin, names, read, show, socket_of
 
 
 def connect(attachment):
@@ -192,6 +192,35 @@ class Attachments(CinderTest):
             self.driver.check_for_setup_error()
             guest.write(b"alive")
         self.assertEqual([open_nodes(each) for each in volumes], [[], ["n3"], ["n2"], ["n2"], ["n2"]])
+
+    def test_a_start_closes_the_open_of_a_renamed_volume(self):
+        volume, name = self.create(), str(uuid.uuid4())
+        self.driver.initialize_connection(volume, {"host": "compute2"})
+        admin.post("volumes", volume.name, "rename", body={"name": name})
+        self.driver.check_for_setup_error()
+        self.assertEqual(show(name)["hold"]["sticky"], [])
+
+    def test_a_start_continues_after_an_error_for_one_volume(self):
+        volumes = [self.create(), self.create()]
+        for volume in volumes:
+            self.driver.initialize_connection(volume, {"host": "compute2"})
+        api, refs, failed = self.driver._api, {f"id:{show(each.name)['id']}" for each in volumes}, []
+        post = api.post
+
+        def fail_once(*route, **options):
+            if route[1] in refs and not failed:
+                failed.append(route[1])
+                raise ArchipelagoError("timeout", "no response")
+            return post(*route, **options)
+
+        with mock.patch.object(api, "post", fail_once), self.assertLogs("archipelago_openstack", "WARNING"):
+            self.driver.check_for_setup_error()
+        self.assertEqual(sorted(open_nodes(each) for each in volumes), [[], ["n2"]])
+
+    def test_a_start_succeeds_without_the_list_of_open_volumes(self):
+        failing = mock.patch.object(self.driver._volumes, "list", side_effect=ArchipelagoError("timeout", "none"))
+        with failing, self.assertLogs("archipelago_openstack", "WARNING"):
+            self.driver.check_for_setup_error()
 
     def test_marks_a_read_only_volume_for_a_tenant_too(self):
         volume, tenant = self.create(), context.RequestContext("user", "project", roles=["member", "reader"])
