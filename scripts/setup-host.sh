@@ -78,9 +78,10 @@ if [ -n "$micromamba" ] && [ ! -d "$lemonldap" ]; then
   "${sudo[@]}" mv "$lemonldap.new" "$lemonldap"
 fi
 
-# The checkers of the hosted workflows and of Python, which Debian lacks.
-for package in actionlint=1.7 ruff=0.16; do
+# The checkers of the hosted workflows, of Python and of the Helm chart, which Debian lacks.
+for package in actionlint=1.7 ruff=0.16 kubernetes-helm=4.2; do
   program=${package%=*}
+  program=${program#kubernetes-}
   if command -v "$program" >/dev/null; then continue; fi
   if installer=$(command -v micromamba); then
     folder=$(mktemp -d)

@@ -69,9 +69,13 @@ export function requireTools(tools: readonly string[]): (name: string, body: () 
 function isInstalled(tool: string): boolean {
   const probe = PROBES[tool];
   if (probe !== undefined) return spawnSync(probe[0], probe.slice(1), { stdio: 'ignore' }).status === 0;
+  return findProgram(tool) !== undefined;
+}
+
+export function findProgram(name: string): string | undefined {
   // Administration tools such as mke2fs are not on every user's PATH.
   const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin'];
-  return folders.some((folder) => isExecutable(join(folder, tool)));
+  return folders.map((folder) => join(folder, name)).find(isExecutable);
 }
 
 function isExecutable(path: string): boolean {

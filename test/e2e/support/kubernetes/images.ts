@@ -2,6 +2,8 @@
 import { createHash } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, realpathSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
+import type { Host } from '../host.ts';
+import type { Hosts } from '../hosts.ts';
 import { run } from '../processes.ts';
 
 const CHECKOUT = resolve(import.meta.dirname, '../../../..');
@@ -10,8 +12,7 @@ const SIDECAR_FILES = [
   SIDECAR,
   'package.json',
   'test/integrations/csi/calls.ts',
-  'src/integrations/csi/messages.ts',
-  'src/integrations/csi/protobuf.ts',
+  'src/integrations/csi',
   ...['@grpc', '@js-sdsl', '@protobufjs', 'protobufjs', 'long', 'lodash.camelcase'].map(
     (name) => `node_modules/${name}`,
   ),
@@ -25,8 +26,19 @@ const ENVIRONMENT = [
 ];
 
 export const SANDBOX_IMAGE = 'localhost/sandbox:1';
+/** The archive that `buildImages` writes. */
+export const STAND_INS = 'images.tar';
+/** Where Kubernetes hosts have `imagesDirectory`. */
+export const IMAGES_MOUNT = '/opt/images';
 
-/** Writes `images.tar` into the directory, in the format of `docker save`. `busybox` must be statically linked. */
+export const imagesDirectory = (hosts: Hosts) => hosts.directory('images');
+
+/** `archive` is the name of a file in `imagesDirectory`. */
+export async function importImages(archive: string, targets: readonly Host[]): Promise<void> {
+  await Promise.all(targets.map((host) => host.run(`ctr --namespace k8s.io images import ${IMAGES_MOUNT}/${archive}`)));
+}
+
+/** Writes `STAND_INS` into the directory, in the format of `docker save`. `busybox` must be statically linked. */
 export async function buildImages(directory: string, busybox: string): Promise<void> {
   const base = await buildLayer(directory, 'busybox', async (root) => {
     cpSync(busybox, join(root, 'bin/busybox'));
@@ -59,7 +71,7 @@ export async function buildImages(directory: string, busybox: string): Promise<v
     'tar',
     [
       '--create',
-      '--file=images.tar',
+      `--file=${STAND_INS}`,
       'manifest.json',
       base.file,
       sidecar.file,
@@ -79,7 +91,7 @@ async function buildLayer(
   const file = `${name}.tar`;
   mkdirSync(join(directory, name));
   await fill(join(directory, name));
-  await run('tar', ['--create', `--file=${file}`, `--directory=${name}`, '.'], { directory });
+  await run('tar', ['--create', '--mode=a+rX', `--file=${file}`, `--directory=${name}`, '.'], { directory });
   return {
     file,
     digest: `sha256:${createHash('sha256')
