@@ -8,7 +8,7 @@ export { findReadHelper, loadReadHelper } from './file/reads/read-helper.ts';
 export { type CoherenceProbe, changeProbeFiles, startCoherenceProbe } from './file/shared-probe.ts';
 export { openSmallTransfers } from './file/small-transfers.ts';
 export type { FileStoreOptions } from './file/store.ts';
-export { checkFileStore } from './file/superblock.ts';
+export { checkFileStore, clusterOfFileStore } from './file/superblock.ts';
 export { countsWarnings } from './file/sync/ext4-warnings.ts';
 export { requireSyncPrograms } from './file/system/syncfs-command.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';

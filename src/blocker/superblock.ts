@@ -23,8 +23,16 @@ export function encodeSuperblock(format: string, { clusterId, incarnation }: Sup
   return Buffer.from(`${JSON.stringify(content)}\n`);
 }
 
-/** Decodes a superblock, and throws unless a node of `clusterId` may use it. `place` names it in error messages. */
-export function decodeSuperblock(bytes: Uint8Array, format: string, place: string, clusterId: string): Superblock {
+/**
+ * Decodes a superblock, and throws unless a node of `clusterId` may use it. With null, it may be that of any cluster.
+ * `place` names it in error messages.
+ */
+export function decodeSuperblock(
+  bytes: Uint8Array,
+  format: string,
+  place: string,
+  clusterId: string | null,
+): Superblock {
   const found = parse(bytes, place);
   if (found?.format !== format || typeof found.version !== 'number') throw damaged(place, null);
   if (found.version > VERSION) {
@@ -36,14 +44,14 @@ export function decodeSuperblock(bytes: Uint8Array, format: string, place: strin
       },
     );
   }
-  if (found.clusterId !== clusterId) {
+  if (clusterId !== null && found.clusterId !== clusterId) {
     throw new ArchipelagoError('conflict', `${place} belongs to cluster ${String(found.clusterId)}, not ${clusterId}`, {
       hint: 'point this node at the store of its own cluster',
     });
   }
   const { incarnation = 0 } = found;
-  if (!Number.isSafeInteger(incarnation)) throw damaged(place, null);
-  return { clusterId, incarnation: incarnation as number };
+  if (typeof found.clusterId !== 'string' || !Number.isSafeInteger(incarnation)) throw damaged(place, null);
+  return { clusterId: found.clusterId, incarnation: incarnation as number };
 }
 
 function parse(

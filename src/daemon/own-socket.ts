@@ -1,14 +1,10 @@
 /** The Unix sockets in a node's directory that connect its own processes. */
 import type { Server } from 'node:net';
-import { bindUnixSocket } from '../sockets/unix-socket.ts';
+import { listenOnUnixSocket } from '../sockets/unix-socket.ts';
 
 /** A client of these sockets can start programs or read every stored object. */
 const OWNER_ALONE = { group: null, mode: 0o600 };
 
 export function listenForOwner(server: Server, socketPath: string): Promise<void> {
-  const bind = () =>
-    new Promise<void>((resolve, reject) => {
-      server.once('error', reject).listen(socketPath, resolve);
-    });
-  return bindUnixSocket(socketPath, bind, OWNER_ALONE);
+  return listenOnUnixSocket(server, socketPath, OWNER_ALONE);
 }

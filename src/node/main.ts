@@ -1,6 +1,6 @@
 /** The executable. It gives the CLI the commands that start and stop daemons, and imports each one lazily. */
 import { fileURLToPath } from 'node:url';
-import type { CliHandlers } from '../api/host/commands.ts';
+import type { CliHandlers, StartOptions } from '../api/host/commands.ts';
 import { systemClock } from '../daemon/clock.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { CONTROL_NODE_FLAGS } from '../daemon/flags.ts';
@@ -38,37 +38,51 @@ async function loadAsNodeUser(configFile: string): Promise<NodeConfig> {
   return config;
 }
 
+/** Runs a process that may have opened handles when its start fails. */
+async function runDaemon(run: () => Promise<void>): Promise<void> {
+  stopOnlyAtTerminalHangup();
+  try {
+    await run();
+  } catch (error) {
+    hasFailedToStart = true;
+    throw error;
+  }
+}
+
+/** `load` is called once the modules are loaded, because the node's user may be unable to read them. */
+async function startNode(load: () => Promise<NodeConfig>, options: StartOptions): Promise<void> {
+  const [{ checkTokenFile }, { openLog }, { runControlProcess }, { checkMutualTls }] = await Promise.all([
+    import('../daemon/http-access.ts'),
+    import('../daemon/log.ts'),
+    import('./control/main.ts'),
+    import('../sockets/certificates.ts'),
+  ]);
+  const config = await load();
+  const log = openLog(config, 'control');
+  for (const warning of config.warnings ?? []) log.warn({ file: config.file }, warning);
+  checkTokenFile(config.http, log);
+  if (config.nbd.tls !== null) checkMutualTls('nbd', config.nbd.tls);
+  await runControlProcess(config, options);
+}
+
 const handlers: CliHandlers = {
-  async front(configFile) {
-    stopOnlyAtTerminalHangup();
-    const { runFront } = await import('./front/main.ts');
-    try {
+  front: (configFile) =>
+    runDaemon(async () => {
+      const { runFront } = await import('./front/main.ts');
       await runFront(await loadAsNodeUser(configFile));
-    } catch (error) {
-      hasFailedToStart = true;
-      throw error;
-    }
-  },
-  async start(configFile, options) {
-    stopOnlyAtTerminalHangup();
-    const [{ checkTokenFile }, { openLog }, { runControlProcess }, { checkMutualTls }] = await Promise.all([
-      import('../daemon/http-access.ts'),
-      import('../daemon/log.ts'),
-      import('./control/main.ts'),
-      import('../sockets/certificates.ts'),
-    ]);
-    try {
-      const config = await loadAsNodeUser(configFile);
-      const log = openLog(config, 'control');
-      for (const warning of config.warnings ?? []) log.warn({ file: config.file }, warning);
-      checkTokenFile(config.http, log);
-      if (config.nbd.tls !== null) checkMutualTls('nbd', config.nbd.tls);
-      await runControlProcess(config, options);
-    } catch (error) {
-      hasFailedToStart = true;
-      throw error;
-    }
-  },
+    }),
+  start: (configFile, options) => runDaemon(() => startNode(() => loadAsNodeUser(configFile), options)),
+  nodePod: (options) =>
+    runDaemon(async () => {
+      const { runNodePod } = await import('./kubernetes/node-pod.ts');
+      await runNodePod(options, (config, whenToStop) =>
+        startNode(async () => config, { front: false, keepLevel: false, whenToStop }),
+      );
+    }),
+  membersPod: (options, api) =>
+    runDaemon(async () => (await import('./kubernetes/members-pod.ts')).runMembersPod(options, api)),
+  devicesPod: (options, api) =>
+    runDaemon(async () => (await import('./kubernetes/devices-pod.ts')).runDevicesPod(options, api)),
   async up(options, output) {
     const { upCommand } = await import('../setup/local/commands.ts');
     await upCommand(options, output, executable);

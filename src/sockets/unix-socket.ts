@@ -1,7 +1,7 @@
 /** Binds Unix sockets with restricted access, and replaces the stale socket of a killed process. */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
-import { createConnection } from 'node:net';
+import { createConnection, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../base/index.ts';
 
@@ -58,6 +58,14 @@ export async function bindUnixSocket<Bound>(
     rmSync(path, { force: true });
     return bindRestricted(path, bind, access, gid);
   }
+}
+
+export function listenOnUnixSocket(server: Server, path: string, access: SocketAccess): Promise<void> {
+  const bind = () =>
+    new Promise<void>((resolve, reject) => {
+      server.once('error', reject).listen(path, resolve);
+    });
+  return bindUnixSocket(path, bind, access);
 }
 
 /**

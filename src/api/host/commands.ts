@@ -1,5 +1,6 @@
 /** The contract between the CLI and the commands that install, start and recover nodes on this host. */
 import type { Doctor } from './doctor.ts';
+import type { KubernetesPods } from './kubernetes.ts';
 import type { Recover, Restore } from './recovery.ts';
 
 /** The output interface of the injected command handlers. */
@@ -96,9 +97,11 @@ export interface StartOptions {
   front: boolean;
   /** A new cluster stays at feature level 1. */
   keepLevel: boolean;
+  /** Delays or anticipates the stop that a signal requests. Resolves to its cause. */
+  whenToStop?: (signal: Promise<string>) => Promise<string>;
 }
 
-export interface CliHandlers {
+export interface CliHandlers extends KubernetesPods {
   /** Runs one daemon until it is stopped. */
   start(configFile: string, options: StartOptions): Promise<void>;
   /** Runs the front, which holds a node's NBD connections, until it is stopped. */

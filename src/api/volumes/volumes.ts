@@ -70,6 +70,7 @@ const volumeRow = (z: Zod) =>
       .number()
       .describe('only if `fields` names it: its clones, or its snapshots that are not internal; since 0.5.0'),
     coverage: coverageView(z).nullable().describe('only if `fields` names it; null for a snapshot; since 0.5.0'),
+    hold: holdView(z).describe('only if `fields` names it: the open mode; since 0.7.0'),
   });
 
 function fieldList(z: Zod) {

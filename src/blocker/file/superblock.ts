@@ -66,6 +66,22 @@ async function syncParents(files: FileSystem, directory: string, first: string):
  * there is no store.
  */
 export async function checkFileStore(directory: string, clusterId: string, files = systemFiles): Promise<void> {
+  if ((await findSuperblock(files, directory, clusterId)) !== null) return;
+  throw new ArchipelagoError('not-found', `there is no store in ${directory}`, {
+    hint: 'mount it there first, or specify its location',
+  });
+}
+
+/** Returns the id of the cluster whose store the directory is, or null if it has no superblock. */
+export async function clusterOfFileStore(directory: string): Promise<string | null> {
+  return (await findSuperblock(systemFiles, directory, null))?.clusterId ?? null;
+}
+
+async function findSuperblock(
+  files: FileSystem,
+  directory: string,
+  clusterId: string | null,
+): Promise<Superblock | null> {
   const path = `${directory}/${SUPERBLOCK}`;
   let bytes: Uint8Array | null;
   try {
@@ -73,11 +89,7 @@ export async function checkFileStore(directory: string, clusterId: string, files
   } catch (error) {
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
-  if (bytes === null)
-    throw new ArchipelagoError('not-found', `there is no store in ${directory}`, {
-      hint: 'mount it there first, or specify its location',
-    });
-  decodeSuperblock(bytes, FORMAT, path, clusterId);
+  return bytes && decodeSuperblock(bytes, FORMAT, path, clusterId);
 }
 
 export async function readIncarnation(files: FileSystem, directory: string, clusterId: string): Promise<number> {

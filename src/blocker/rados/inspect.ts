@@ -4,7 +4,7 @@ import { requireAccess } from './access.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { countOsds, monitorCommand } from './monitors.ts';
 import { hasFlag, isErasureCoded, lacksOverwrites, poolDetails } from './pools.ts';
-import type { RadosPlace } from './superblock.ts';
+import { type RadosPlace, Superblocks } from './superblock.ts';
 
 export interface PoolReport {
   readonly name: string;
@@ -83,6 +83,11 @@ export class RadosInspector {
 
   checkAccess(): Promise<void> {
     return requireAccess(this.client, this.place);
+  }
+
+  /** Returns the id of the cluster whose store is in the namespace, or null. */
+  findCluster(): Promise<string | null> {
+    return new Superblocks(this.client, this.place).findCluster();
   }
 
   close(): Promise<void> {

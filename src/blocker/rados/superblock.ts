@@ -43,17 +43,25 @@ export class Superblocks {
       await this.write(pool, { clusterId, incarnation }, WRITE_FULL | EVEN_WHEN_FULL);
   }
 
+  /** Returns the id of the cluster that uses either pool, or null if neither has a superblock. */
+  async findCluster(): Promise<string | null> {
+    return ((await this.find(MAPS_POOL, null)) ?? (await this.find(BLOCKS_POOL, null)))?.clusterId ?? null;
+  }
+
   private async read(pool: number): Promise<Superblock> {
+    const found = await this.find(pool, this.place.clusterId);
+    if (found !== null) return found;
+    throw new ArchipelagoError('not-found', `there is no store in ${this.nameOf(pool)}`, {
+      hint: 'configure the pools and the namespace that hold the store; see docs/guides/stores.md',
+    });
+  }
+
+  private async find(pool: number, clusterId: string | null): Promise<Superblock | null> {
     const where = this.nameOf(pool);
     const bytes = await readObject(this.client, SUPERBLOCK, pool, 0).catch((error: ArchipelagoError) => {
       throw ArchipelagoError.fromBody({ ...error.toBody(), message: `in ${where}, ${error.message}` });
     });
-    if (bytes === null) {
-      throw new ArchipelagoError('not-found', `there is no store in ${where}`, {
-        hint: 'configure the pools and the namespace that hold the store; see docs/guides/stores.md',
-      });
-    }
-    return decodeSuperblock(bytes, FORMAT, `the object 'superblock' in ${where}`, this.place.clusterId);
+    return bytes && decodeSuperblock(bytes, FORMAT, `the object 'superblock' in ${where}`, clusterId);
   }
 
   private async write(pool: number, superblock: Superblock, steps: number): Promise<void> {

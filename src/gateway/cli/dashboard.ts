@@ -1,11 +1,12 @@
 /** `archipelago dashboard`: serves the dashboard on this host's loopback address. */
 import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, Option } from 'commander';
 import type { Clock, Timer } from '../../base/index.ts';
 import { printResult } from '../../terminal/output.ts';
 import type { Link } from '../dashboard/local-server.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
+import { parsePort } from './options/ports.ts';
 
 const FOREGROUND_POLL_MS = 1000;
 
@@ -40,11 +41,6 @@ export function addDashboardCommand(program: Command, session: CliSession): void
       return null;
     },
   });
-}
-
-function parsePort(text: string): number {
-  if (/^\d{1,5}$/.test(text) && Number(text) <= 65_535) return Number(text);
-  throw new InvalidArgumentError('A port is a number from 0 to 65535.');
 }
 
 function introduction({ url }: Link): string {

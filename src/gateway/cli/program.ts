@@ -143,7 +143,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addShareCommands(program, session);
   addGanetiCommands(program, session);
   addCsiCommand(program, session, version);
-  addKubernetesCommands(program, session);
+  addKubernetesCommands(program, session, handlers);
   addOpenStackCommands(program, session);
   addCompletion(program, session);
   addVersionCommand(program, session, version);

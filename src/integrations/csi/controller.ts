@@ -6,7 +6,7 @@
  * the next. Late writes from the previous node, and a late stage call there, therefore find the volume closed.
  */
 import { status } from '@grpc/grpc-js';
-import type { VolumeView } from '../../api/admin.ts';
+import type { VolumeRow, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
 import { requireFeature, temporaryKindOf, UNFINISHED_LABEL } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
@@ -25,7 +25,14 @@ import { isFinal, requireFields, StatusError } from './errors.ts';
 import { parseMutableParameters, setInitialLimits } from './io-limits.ts';
 import { claimLabels, snapshotLabels } from './labels.ts';
 import { list } from './lists.ts';
-import { type CapacityRange, CONTROLLER_CAPABILITY, type ContentSource, type Methods } from './messages.ts';
+import {
+  type CapacityRange,
+  CONTROLLER_CAPABILITY,
+  type ContentSource,
+  LIST_PUBLISHED_NODES,
+  type Methods,
+} from './messages.ts';
+import type { NodeIds } from './node-ids.ts';
 import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
@@ -35,16 +42,17 @@ import { clusterIn, find, get, numberOf, refuseOutdated } from './volume-ids.ts'
 const DEFAULT_SIZE_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
 const MIN_XFS_BYTES = 300 * 2 ** 20;
+const PUBLISHED_FIELDS = 'name,kind,id,size,labels,hold';
 
 type Controller = Methods<'Controller'>;
 
-export function controllerService(api: AdminRequest, devices: HostDevices): Controller {
+export function controllerService(api: AdminRequest, devices: HostDevices, nodeIds: NodeIds): Controller {
   return {
     ...volumeMethods(api, devices),
     ...modifyMethods(api),
-    ...publishMethods(api),
+    ...publishMethods(api, nodeIds),
     ...snapshotMethods(api),
-    ...listMethods(api),
+    ...listMethods(api, nodeIds),
   };
 }
 
@@ -174,15 +182,19 @@ async function provision(
   return checkEarlierClone(clone, wanted, range);
 }
 
-function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {
+function publishMethods(
+  api: AdminRequest,
+  nodeIds: NodeIds,
+): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {
   return {
     async ControllerPublishVolume({ volumeId, nodeId, volumeCapability }) {
       requireFields({ volumeId, nodeId });
       const shared = isForSeveralNodes(checkCapability(volumeCapability));
       const volume = await get(api, volumeId, 'volume');
       refuseOutdated(volume);
+      const node = await nodeIds.memberOf(nodeId);
       // Sticky: the pod outlives a restart of the node's daemon.
-      await api('openVolume', { name: `id:${volume.id}`, body: { shared, sticky: true, node: nodeId } });
+      await api('openVolume', { name: `id:${volume.id}`, body: { shared, sticky: true, node } });
       return {};
     },
 
@@ -195,7 +207,7 @@ function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishV
       const volume = await find(api, volumeId, 'volume');
       if (volume === null) return {};
       for (const node of volume.hold.nodes) {
-        if (nodeId !== '' && node !== nodeId) continue;
+        if (nodeId !== '' && !nodeIds.includes(nodeId, node)) continue;
         await api('closeVolume', { name: `id:${volume.id}`, query: { ifOpen: true, node } });
       }
       return {};
@@ -229,7 +241,12 @@ function snapshotMethods(api: AdminRequest): Pick<Controller, 'CreateSnapshot' |
       // The volume may have been removed.
       const source = sourceVolumeId === '' ? null : await numberOf(api, sourceVolumeId);
       if (sourceVolumeId !== '' && source === null) return {};
-      const { found, nextToken } = await list(api, 'snapshot', listing, source === null ? undefined : `id:${source}`);
+      const { found, nextToken } = await list(
+        api,
+        'snapshot',
+        listing,
+        source === null ? {} : { origin: `id:${source}` },
+      );
       return { entries: found.map((each) => ({ snapshot: shown(each) })), nextToken };
     },
   };
@@ -248,12 +265,20 @@ async function takeSnapshot(api: AdminRequest, sourceVolumeId: string, name: str
   throw new StatusError(status.NOT_FOUND, `there is no volume ${sourceVolumeId}`);
 }
 
-function listMethods(api: AdminRequest): Pick<Controller, 'ListVolumes' | 'GetCapacity' | 'ControllerGetCapabilities'> {
+function listMethods(
+  api: AdminRequest,
+  nodeIds: NodeIds,
+): Pick<Controller, 'ListVolumes' | 'GetCapacity' | 'ControllerGetCapabilities'> {
   return {
     async ListVolumes(listing) {
-      const { found, nextToken } = await list(api, 'volume', listing);
+      const idsOf = await nodeIds.reverseLookup?.();
+      const { found, nextToken } = await list(api, 'volume', listing, idsOf && { fields: PUBLISHED_FIELDS });
       const shown = await volumesOf(api);
-      return { entries: found.map((each) => ({ volume: shown(each) })), nextToken };
+      const statusOf = ({ hold }: VolumeRow) => (idsOf ? { publishedNodeIds: idsOf(hold.nodes) } : null);
+      return {
+        entries: found.map((each) => ({ volume: shown(each), status: statusOf(each as VolumeRow) })),
+        nextToken,
+      };
     },
 
     async GetCapacity() {
@@ -262,7 +287,10 @@ function listMethods(api: AdminRequest): Pick<Controller, 'ListVolumes' | 'GetCa
     },
 
     ControllerGetCapabilities: async () => ({
-      capabilities: Object.values(CONTROLLER_CAPABILITY).map((type) => ({ rpc: { type } })),
+      capabilities: [
+        ...Object.values(CONTROLLER_CAPABILITY),
+        ...(nodeIds.reverseLookup ? [LIST_PUBLISHED_NODES] : []),
+      ].map((type) => ({ rpc: { type } })),
     }),
   };
 }

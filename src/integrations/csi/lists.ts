@@ -14,12 +14,12 @@ export interface ListRequest {
   readonly startingToken: string;
 }
 
-/** Returns one page. `origin` limits it to the children of one volume or snapshot. */
+/** Returns one page. `origin` limits it to the children of one volume or snapshot. `fields` must include the name and kind. */
 export async function list(
   api: AdminRequest,
   kind: VolumeView['kind'],
   { maxEntries, startingToken }: ListRequest,
-  origin?: string,
+  filter: { origin?: string | undefined; fields?: string } = {},
 ): Promise<{ found: VolumeView[]; nextToken: string }> {
   if (startingToken !== '' && !startingToken.startsWith(TOKEN_PREFIX)) {
     throw new StatusError(
@@ -31,7 +31,7 @@ export async function list(
   const found: VolumeView[] = [];
   let after = startingToken.slice(TOKEN_PREFIX.length);
   for (;;) {
-    const page = await api('listVolumes', { query: { origin, limit: PAGE, after: after || undefined } });
+    const page = await api('listVolumes', { query: { ...filter, limit: PAGE, after: after || undefined } });
     for (const each of page.filter((view) => view.kind === kind)) {
       if (found.length === wanted) return { found, nextToken: `${TOKEN_PREFIX}${found.at(-1)?.name}` };
       found.push(each);

@@ -19,6 +19,8 @@ export const CONTROLLER_CAPABILITY = {
   singleNodeMultiWriter: 13,
   modifyVolume: 14,
 } as const;
+/** The controller capability with which the attacher publishes a volume again that has lost its node. */
+export const LIST_PUBLISHED_NODES = 10;
 export const GROUP_CONTROLLER_CAPABILITY = { createDeleteGetGroupSnapshot: 1 } as const;
 export const NODE_CAPABILITY = {
   stageUnstageVolume: 1,
@@ -170,7 +172,15 @@ export const SERVICES = {
     ListVolumes: call(
       message('ListVolumesRequest', { maxEntries: [1, INT32], startingToken: [2, TEXT] }),
       message('ListVolumesResponse', {
-        entries: [1, list(message('VolumeEntry', { volume: [1, volume] }))],
+        entries: [
+          1,
+          list(
+            message('VolumeEntry', {
+              volume: [1, volume],
+              status: [2, message('VolumeStatus', { publishedNodeIds: [1, list(TEXT)] })],
+            }),
+          ),
+        ],
         nextToken: [2, TEXT],
       }),
     ),

@@ -15,6 +15,7 @@ import { type Mount, mountAt, mounts, unmount } from '../host-device/mounts.ts';
 import { checkCapability, fileSystemOf, isForReading } from './capabilities.ts';
 import { isFinal, requireFields, StatusError } from './errors.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
+import type { NodeIds } from './node-ids.ts';
 import { findOtherMount, publish, unpublish } from './target-mounts.ts';
 import { clusterIn, get, numberIn, refuseOutdated, topologyOf } from './volume-ids.ts';
 
@@ -25,6 +26,7 @@ export interface NodeServiceOptions {
   readonly api: AdminRequest;
   readonly devices: HostDevices;
   readonly clock: Clock;
+  readonly nodeIds: NodeIds;
 }
 
 interface Attachment {
@@ -154,16 +156,19 @@ function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeP
         return {};
       }
       requireFields({ 'the staging path': stagingTargetPath });
-      const staged = await mountAt(stagingTargetPath);
-      if (staged === null) {
+      if ((await mountAt(stagingTargetPath)) === null) {
         throw new StatusError(
           status.FAILED_PRECONDITION,
           `nothing is staged at ${stagingTargetPath}: stage the volume first`,
         );
       }
       // When a pod is replaced on the same host, kubelet neither unstages nor stages the volume.
-      const attachment = await attach(api, devices, volumeId, capability);
-      if (staged.source !== attachment.device || (await probeMount(staged)) !== null)
+      const attachment =
+        (await findOtherMount(stagingTargetPath)) === null
+          ? await attachForStaging(api, devices, volumeId, stagingTargetPath, capability)
+          : await attach(api, devices, volumeId, capability);
+      const staged = await mountAt(stagingTargetPath);
+      if (staged?.source !== attachment.device || (await probeMount(staged)) !== null)
         await mountStaged(api, devices, attachment, stagingTargetPath, capability);
       await publish({ source: stagingTargetPath, kind: 'directory', path, readOnly, exclusive });
       return {};
@@ -180,6 +185,7 @@ function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeP
 function volumeMethods({
   api,
   clock,
+  nodeIds,
 }: NodeServiceOptions): Pick<Node, 'NodeGetVolumeStats' | 'NodeExpandVolume' | 'NodeGetCapabilities' | 'NodeGetInfo'> {
   return {
     async NodeGetVolumeStats({ volumeId, volumePath: path }) {
@@ -232,8 +238,8 @@ function volumeMethods({
       capabilities: Object.values(NODE_CAPABILITY).map((type) => ({ rpc: { type } })),
     }),
     async NodeGetInfo() {
-      const node = await api('identity');
-      return { nodeId: node.name, accessibleTopology: topologyOf(node) };
+      const nodeId = await nodeIds.own();
+      return { nodeId, accessibleTopology: topologyOf(await api('identity')) };
     },
   };
 }

@@ -4,7 +4,7 @@ import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceI
 import type { AdminClient } from '../../api/client/client.ts';
 import { lazyRequest } from '../../api/client/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import { bindUnixSocket } from '../../sockets/unix-socket.ts';
+import { listenOnUnixSocket } from '../../sockets/unix-socket.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
 import { CallQueues } from './call-queues.ts';
 import { controllerService } from './controller.ts';
@@ -13,6 +13,7 @@ import { groupControllerService } from './group-controller.ts';
 import { identityService } from './identity.ts';
 import { SERVICES } from './messages.ts';
 import { nodeService } from './node.ts';
+import { hostIds, memberIds } from './node-ids.ts';
 import { NODE_DOWN_LIMIT_MS, NodeWatch } from './node-watch.ts';
 import type { Message } from './protobuf.ts';
 
@@ -21,6 +22,8 @@ export const MODES = ['controller', 'node', 'both'] as const;
 export interface DriverOptions {
   readonly endpoint: string;
   readonly mode: (typeof MODES)[number];
+  /** The Kubernetes name of this host. With it, node ids are host names instead of the names of members. */
+  readonly host?: string | undefined;
   readonly version: string;
   readonly clock: Clock;
   /** Locates the local node. Called for each request, because the node may not be running yet. */
@@ -48,33 +51,27 @@ type Handlers = Readonly<Record<string, (request: never) => Promise<object>>>;
 
 /** Starts the server. Resolves to a function that stops it after the calls in flight have completed. */
 export async function startDriver(options: DriverOptions): Promise<() => Promise<void>> {
-  const { mode, version, clock, client } = options;
+  const { mode, host, version, clock, client } = options;
   const path = socketPath(options.endpoint);
   const api = lazyRequest(client, { timeoutMs: REQUEST_TIMEOUT_MS });
   const devices = openHostDevices({ api, clock });
   const watch = new NodeWatch(async () => (await client()).checkReady({ timeoutMs: READY_TIMEOUT_MS }), clock);
+  const nodeIds = host === undefined ? memberIds(api) : hostIds(api, host, clock);
   const grpc = new Server();
   const calls = new CallQueues();
   const add = (service: keyof typeof SERVICES, handlers: Handlers) =>
     grpc.addService(definitionOf(service), implement(handlers, calls, options));
   add('Identity', identityService(watch, version));
   if (mode !== 'node') {
-    add('Controller', controllerService(api, devices));
+    add('Controller', controllerService(api, devices, nodeIds));
     add('GroupController', groupControllerService(api));
   }
-  if (mode !== 'controller') add('Node', nodeService({ api, clock, devices }));
+  if (mode !== 'controller') add('Node', nodeService({ api, clock, devices, nodeIds }));
   // grpc-js could listen itself, but it can neither create the socket with a private mode nor replace the stale socket
   // of a killed driver.
   const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
   const server = createServer((socket) => injector.injectConnection(socket));
-  await bindUnixSocket(
-    path,
-    () =>
-      new Promise<void>((resolve, reject) => {
-        server.once('error', reject).listen(path, resolve);
-      }),
-    { group: null, mode: 0o600 },
-  );
+  await listenOnUnixSocket(server, path, { group: null, mode: 0o600 });
   const stopped = new AbortController();
   const endIfLost = (isLost: boolean) => {
     if (!isLost) return;

@@ -1,4 +1,7 @@
-/** Starts the device helper, keeper.pl. */
+/**
+ * Starts the device helper, keeper.pl. A container's processes end with it, so in a pod the service at
+ * $ARCHIPELAGO_HELPER_SOCKET starts the helper instead.
+ */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -11,6 +14,8 @@ const PROGRAM = join(import.meta.dirname, 'keeper.pl');
 /** Error codes by the helper's exit status. */
 const CODES: Readonly<Record<number, ErrorCode>> = { 3: 'not-found', 5: 'unavailable' };
 const ALREADY_RUNNING = 4;
+/** Longer than a helper waits for its node. */
+const SERVICE_TIMEOUT_MS = 90_000;
 
 /** The arguments of keeper.pl. */
 export type HelperValues = Readonly<Record<string, string>>;
@@ -20,6 +25,15 @@ export type HelperValues = Readonly<Record<string, string>>;
  * volume or is starting.
  */
 export async function startHelper(values: HelperValues): Promise<boolean> {
+  const socketPath = process.env['ARCHIPELAGO_HELPER_SOCKET'];
+  if (!socketPath) return spawnHelper(values);
+  const { callJson } = await import('../json-http.ts');
+  const server = "this host's pod of the device helpers";
+  return (await callJson({ server, socketPath, body: values, timeoutMs: SERVICE_TIMEOUT_MS })) === true;
+}
+
+/** Like `startHelper`, but always as a child of this process. */
+export async function spawnHelper(values: HelperValues): Promise<boolean> {
   const words = [
     'perl',
     PROGRAM,

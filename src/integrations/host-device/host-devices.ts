@@ -15,6 +15,7 @@ import {
   isOfOtherCluster,
   readRecord,
   readRecords,
+  successorValues,
 } from './record.ts';
 import { removeDevice, removeUnrecorded } from './removal.ts';
 import { removeTemporary } from './temporary-volumes.ts';
@@ -232,15 +233,13 @@ class HelperDevices implements HostDevices {
 
   /** Starts the successor of a dead helper, which adopts an NBD device and replaces a loop device. */
   private async replaceHelper(known: DeviceRecord, values: HelperValues): Promise<boolean> {
-    const { driver, backend, exportName, opening, clusterId, standsInFor } = known;
-    if (driver === 'fuse') {
+    if (known.driver === 'fuse') {
       await this.detachView(known);
-      return startHelper({ ...values, driver });
+      return startHelper({ ...values, driver: known.driver });
     }
     // The device stays tied to its open and its cluster, whatever this request says.
-    const { clusterId: _, ...rest } = values;
-    const ties = Object.entries({ opening, clusterId, standsInFor }).filter(([, value]) => value !== null);
-    return startHelper({ ...rest, ...Object.fromEntries(ties), driver, backend, export: exportName });
+    const { name, directory, waitSeconds } = values;
+    return startHelper({ ...successorValues(known), name: name!, directory: directory!, waitSeconds: waitSeconds! });
   }
 
   private async detachView(record: DeviceRecord): Promise<void> {

@@ -31,6 +31,8 @@ export interface DeviceRecord {
   readonly boot: string | null;
   /** NBD address of the serving node: a socket path or HOST:PORT. */
   readonly server: string;
+  /** How long I/O waits for the node. */
+  readonly waitSeconds: string | null;
   /** The helper's pid; `started` is its start time in clock ticks since boot. */
   readonly helperPid: number;
   readonly started: string;
@@ -81,9 +83,18 @@ function parseRecord(text: string, path: string): DeviceRecord {
     diskseq: optional('diskseq'),
     boot: optional('boot'),
     server: value('server'),
+    waitSeconds: optional('waitSeconds'),
     helperPid: Number(value('keeper')),
     started: value('started'),
   };
+}
+
+/** Returns the arguments of a helper that adopts the record's NBD device, with its ties to an open and a cluster. */
+export function successorValues(record: DeviceRecord): Record<string, string> {
+  const { id, name, directory, server, driver, backend, opening, clusterId, standsInFor, waitSeconds } = record;
+  const values = { id, name, directory, server, driver, backend, opening, clusterId, standsInFor, waitSeconds };
+  const present = Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
+  return { ...Object.fromEntries(present), export: record.exportName, readOnly: record.readOnly ? 'yes' : 'no' };
 }
 
 /** Returns whether the record's helper is running. The start time guards against pid reuse. */

@@ -72,7 +72,7 @@ export async function terminate(matches: ProcessTest, clock: Clock, report: (lin
 async function find(matches: ProcessTest): Promise<string[]> {
   const found: string[] = [];
   for (const pid of await readdir('/proc')) {
-    if (!/^\d+$/.test(pid) || pid === '1' || !(await matches(pid))) continue;
+    if (!/^\d+$/.test(pid) || pid === '1' || Number(pid) === process.pid || !(await matches(pid))) continue;
     if (!OWN_CGROUP.test((await orNull(readFile(`/proc/${pid}/cgroup`, 'utf8'))) ?? '')) found.push(pid);
   }
   return found;

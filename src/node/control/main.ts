@@ -55,7 +55,7 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
   process.on('SIGHUP', () => reload(node));
   void notifyWhenReady(node.isReady, systemClock, log);
   await raiseDiskPriority(log);
-  log.info({ signal: await signal }, 'stopping: handing volumes over');
+  log.info({ signal: await (options.whenToStop?.(signal) ?? signal) }, 'stopping: handing volumes over');
   await stop(node);
   log.info({}, 'stopped');
   process.exit(0);

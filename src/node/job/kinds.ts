@@ -19,5 +19,6 @@ export const NODE_JOBS: JobLoaders = {
 /** Commands start these. They switch to the node's user, who may be unable to load further modules. */
 export const CHECK_JOBS: JobLoaders = {
   'access-check': async () => (await import('../../setup/host/access-check/job.ts')).serveAccessCheck,
+  'store-cluster': async () => (await import('../../setup/host/access-check/job.ts')).serveStoreCluster,
   'store-probe': async () => (await import('../../setup/doctor/store-probe.ts')).serveStoreProbe,
 };

@@ -8,7 +8,7 @@ import { visitInSlices } from '../../cluster/slices.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { candidatesOf, statesOf, volumeFilter } from '../volumes/filters.ts';
 import { collectStats } from '../volumes/lists.ts';
-import { volumeView } from '../volumes/views.ts';
+import { holdView, volumeView } from '../volumes/views.ts';
 import { Coverage } from './coverage.ts';
 import { type ListSources, sortRecords } from './sorting.ts';
 
@@ -63,6 +63,7 @@ async function viewRows({ cluster, coverage }: ListSources, page: readonly Volum
     const view = volumeView(cluster.registry, record, stats);
     const read = (field: keyof VolumeRow) => {
       if (field === 'states') return statesOf(record);
+      if (field === 'hold') return holdView(record);
       if (field === 'children') return coverage.childrenOf(record).length;
       return field === 'coverage' ? coverage.viewOf(record) : view[field];
     };

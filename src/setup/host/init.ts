@@ -3,10 +3,9 @@
  * node.toml exists leaves nothing of consequence. After that, the same command resumes from that file.
  */
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
-import { AdminClient } from '../../api/client/client.ts';
 import type { CliHandlers, CliOutput } from '../../api/host/commands.ts';
 import {
   ArchipelagoError,
@@ -14,7 +13,6 @@ import {
   installation,
   nodeNameProblem,
   refuseProblem,
-  supports,
   writeAtomically,
 } from '../../base/index.ts';
 import { loadConfig, type NodeConfig, parseConfig } from '../../daemon/config.ts';
@@ -29,6 +27,7 @@ import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
 import { diskCacheKeys } from '../local/disk-cache.ts';
 import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
+import { finishNewCluster, isUnfinished, markUnfinished, UNFINISHED_FILE } from './new-cluster.ts';
 import { prepareStoreDirectory } from './new-store.ts';
 import {
   checkHost,
@@ -42,13 +41,6 @@ import {
 } from './service.ts';
 
 type InitOptions = Parameters<CliHandlers['init']>[0];
-
-/**
- * A marker file that exists until the cluster is at the newest feature level. Without it, a repeated `init` would
- * finish a later upgrade unintentionally.
- */
-const UNFINISHED_FILE = 'init-unfinished';
-const TRASH_RETENTION_HOURS = 24;
 
 export async function initCommand(
   options: InitOptions,
@@ -70,11 +62,17 @@ export async function initCommand(
     const user = chooseUser(existing ?? planned, options.user);
     await checkHost(existing ?? planned, user);
     if (existing === null) await createNode(paths, planned, toml, user, environment);
-    else await checkStore(existing, user, !existsSync(existing.raftDirectory) || isUnfinished(paths), environment);
+    else
+      await checkStore(
+        existing,
+        user,
+        !existsSync(existing.raftDirectory) || isUnfinished(paths.directory),
+        environment,
+      );
     const config = loadConfig(paths.config);
     await startService(config, user, options.timeoutMs, environment);
-    const created = isUnfinished(paths);
-    if (created) await finish(config, environment);
+    const created = isUnfinished(paths.directory);
+    if (created) await finishNewCluster(config, environment.clock);
     const { peerId } = config.bootstrap!.members.find((member) => member.name === name)!;
     output.result(
       { ...serviceResult(config, user), peerId, clusterId: config.clusterId, created },
@@ -84,8 +82,6 @@ export async function initCommand(
     await unlock();
   }
 }
-
-const isUnfinished = ({ directory }: NodePaths) => existsSync(join(directory, UNFINISHED_FILE));
 
 function nodeToml(options: InitOptions, clusterId: string, peerId: string): string {
   const { name } = options;
@@ -171,20 +167,8 @@ async function createNode(
   });
   mkdirSync(paths.directory, { recursive: true, mode: 0o750 });
   const { peerId } = await loadOrCreateIdentity(paths.identity);
-  writeAtomically(join(paths.directory, UNFINISHED_FILE), '');
+  markUnfinished(paths.directory);
   writeAtomically(paths.config, toml(peerId));
-}
-
-/** Completes the setup. The node raises the feature level by itself, unless it was restarted before it could. */
-async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnvironment): Promise<void> {
-  const client = new AdminClient(http.socket, clock);
-  const { level, latestLevel, nodes, trash } = await client.request('clusterStatus');
-  if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
-  const hasTrash = supports(level, 'trash') || nodes.length === 1;
-  // An operator may have set another retention since an interrupted run.
-  if (hasTrash && trash === undefined)
-    await client.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_HOURS * 3_600_000 } });
-  rmSync(join(dataDirectory, UNFINISHED_FILE));
 }
 
 function describe(config: NodeConfig, user: SystemUser, created: boolean): string {

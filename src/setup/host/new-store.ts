@@ -39,7 +39,7 @@ function missingDirectories(directory: string): string[] {
   return existsSync(directory) ? [] : [...missingDirectories(dirname(directory)), directory];
 }
 
-function refuseContent(directory: string): void {
+export function refuseContent(directory: string): void {
   const entries = existsSync(directory)
     ? readdirSync(directory).filter((name) => name !== 'lost+found' && !name.startsWith('making-'))
     : [];

@@ -17,6 +17,9 @@ export const NO_HANDLERS: CliHandlers = {
   doctor: refuse,
   recover: refuse,
   restore: refuse,
+  nodePod: refuse,
+  membersPod: refuse,
+  devicesPod: refuse,
 };
 
 /** Calls must not overlap. */

@@ -10,7 +10,7 @@ it.each(['parameters', 'mutableParameters'])('creates no volume if the feature l
   };
   const volumeCapabilities = [{ block: {}, accessMode: { mode: 1 } }];
   const request = { name: 'gold', volumeCapabilities, parameters: {}, mutableParameters: {}, [field]: { iops: '500' } };
-  const controller = controllerService(api as never, null as never);
+  const controller = controllerService(api as never, null as never, null as never);
   await expect(controller.CreateVolume(request as never)).rejects.toThrow('needs feature level 4');
   expect(operations).toEqual(['clusterStatus']);
 });
@@ -32,6 +32,6 @@ it('hands out no volume for several readers before it has replayed the journal',
   };
   const volumeCapabilities = [{ mount: { fsType: 'ext4', mountFlags: [] }, accessMode: { mode: 3 } }];
   const request = { name: 'shared', volumeCapabilities, parameters: {}, mutableParameters: {}, capacityRange: null };
-  const controller = controllerService(api as never, null as never);
+  const controller = controllerService(api as never, null as never, null as never);
   await expect(controller.CreateVolume(request as never)).rejects.toThrow('the replay has failed');
 });

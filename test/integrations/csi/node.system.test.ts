@@ -351,7 +351,12 @@ describe('a mounted volume', () => {
         return { cancel: () => clearImmediate(immediate) };
       },
     };
-    const service = nodeService({ api: csi.api, devices: host as unknown as HostDevices, clock });
+    const service = nodeService({
+      api: csi.api,
+      devices: host as unknown as HostDevices,
+      clock,
+      nodeIds: null as never,
+    });
     await expect(service.NodeExpandVolume(request)).rejects.toMatchObject({ status: status.UNAVAILABLE });
     expect(host.growFileSystem).not.toHaveBeenCalled();
   });

@@ -5,12 +5,12 @@ import { visible } from '../../../terminal/text.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 
 export function addCsiCommand(program: Command, session: CliSession, version: string): void {
-  addLeaf<Pick<DriverOptions, 'endpoint' | 'mode'>>(program, session, {
+  addLeaf<Pick<DriverOptions, 'endpoint' | 'mode' | 'host'>>(program, session, {
     usage: 'csi',
     hostOnly: true,
     summary: 'Run the Kubernetes CSI driver',
     details:
-      'Runs in the foreground on a host that has a node; the manifests in `kubernetes/` start it. With --mode ' +
+      'Runs in the foreground on a host that has a node; the Helm chart or the manifests start it. With --mode ' +
       'controller it exits when its node has been down for 20 seconds, so that another controller takes over. ' +
       'See docs/guides/kubernetes.md.',
     options: [
@@ -18,15 +18,16 @@ export function addCsiCommand(program: Command, session: CliSession, version: st
         .env('CSI_ENDPOINT')
         .default('unix:///csi/csi.sock'),
       new Option('--mode <mode>', 'CSI services to provide').choices(['controller', 'node', 'both']).default('both'),
+      new Option('--host <name>', "name of this host's Node object; makes node ids host names, as the Helm chart does"),
     ],
     examples: ['csi --endpoint unix:///var/lib/kubelet/plugins/csi.archipelago/csi.sock --mode node'],
-    async run({ options: { endpoint, mode }, client, clock }) {
+    async run({ options: { endpoint, mode, host }, client, clock }) {
       // Imported lazily: no other command needs gRPC.
       const { startDriver } = await import('../../../integrations/csi/server.ts');
       const note = (line: string) =>
         void process.stderr.write(`${new Date(clock.wallMs()).toISOString()} ${visible(line)}\n`);
       const ended = Promise.withResolvers<unknown>();
-      const stop = await startDriver({ endpoint, mode, version, clock, client, note, onNodeLost: ended.reject });
+      const stop = await startDriver({ endpoint, mode, host, version, clock, client, note, onNodeLost: ended.reject });
       note(`serving ${mode === 'both' ? 'controller and node' : mode} at ${endpoint}`);
       process.once('SIGTERM', ended.resolve).once('SIGINT', ended.resolve);
       await ended.promise;

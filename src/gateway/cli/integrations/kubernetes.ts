@@ -2,17 +2,20 @@
 import { createReadStream } from 'node:fs';
 import { type Command, Option } from 'commander';
 import type { AdminRequest } from '../../../api/client/client.ts';
+import type { KubernetesPods } from '../../../api/host/kubernetes.ts';
 import { escapeJsonControls } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { addPodCommands } from './kubernetes-pods.ts';
 
 interface ReplacementOptions {
   from?: string;
   storageClass: string;
 }
 
-export function addKubernetesCommands(program: Command, session: CliSession): void {
-  const kubernetes = addGroup(program, 'kubernetes', 'Reconnect Kubernetes after a site restore');
+export function addKubernetesCommands(program: Command, session: CliSession, pods: KubernetesPods): void {
+  const kubernetes = addGroup(program, 'kubernetes', 'Run the pods of the Helm chart, and reconnect a restored site');
+  addPodCommands(kubernetes, session, pods);
   addLeaf<ReplacementOptions>(kubernetes, session, {
     usage: 'replacements',
     summary: 'Print PersistentVolumes and VolumeSnapshotContents for a restored site',

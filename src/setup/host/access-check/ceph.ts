@@ -6,13 +6,35 @@ import type { NodeConfig } from '../../../daemon/config.ts';
 
 type RadosStore = Extract<NodeConfig['store'], { kind: 'rados' }>;
 
-export async function checkCeph(store: RadosStore, clusterId: string, isNewCluster: boolean): Promise<void> {
-  const { cephConf: confFile, client, mapsPool, blocksPool, namespace = clusterId } = store;
-  const user = client.replace(/^client\./, '');
+const userOf = ({ client }: RadosStore) => client.replace(/^client\./, '');
+
+function connect(store: RadosStore, clusterId: string): Promise<RadosInspector> {
+  const { cephConf: confFile, mapsPool, blocksPool, namespace = clusterId } = store;
+  const user = userOf(store);
   const connection = { confFile, user, mapsPool, blocksPool, namespace, clusterId, onBlocklisted: () => undefined };
-  const inspector = await RadosInspector.connect(connection, systemClock).catch((error: unknown) =>
+  return RadosInspector.connect(connection, systemClock).catch((error: unknown) =>
     Promise.reject(connectFailure(error, store, user)),
   );
+}
+
+/** Like `checkCeph`, for whichever cluster has the namespace. Resolves to its id, or to null if there is none. */
+export async function findCephCluster(store: RadosStore): Promise<string | null> {
+  if (store.namespace === undefined)
+    throw new ArchipelagoError('invalid-argument', "without 'store.namespace', an existing store cannot be found");
+  const inspector = await connect(store, '');
+  // Ceph lets a user without capabilities connect, and only the check names the remedy.
+  const failure = await checkCeph(store, '', true).catch((error: unknown) => error);
+  const clusterId = await inspector.findCluster().catch((error: unknown) => Promise.reject(failure ?? error));
+  // A store that has a cluster is not new, and may be full.
+  if (failure !== undefined && (clusterId === null || (failure as ArchipelagoError).code === 'forbidden'))
+    throw failure;
+  return clusterId;
+}
+
+export async function checkCeph(store: RadosStore, clusterId: string, isNewCluster: boolean): Promise<void> {
+  const { namespace = clusterId } = store;
+  const user = userOf(store);
+  const inspector = await connect(store, clusterId);
   const pool = (await inspector.pools()).find(({ lacksOverwrites }) => lacksOverwrites)?.name;
   if (pool !== undefined) {
     throw new ArchipelagoError('conflict', `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites`, {

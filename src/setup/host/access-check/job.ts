@@ -1,10 +1,12 @@
-/** The job of `checkAccess`, which runs as the node's user. */
+/** The jobs of `checkAccess` and `findStoreCluster`, which run as the node's user. */
 import { ArchipelagoError } from '../../../base/index.ts';
+import { clusterOfFileStore } from '../../../blocker/index.ts';
 import { jobServer } from '../../../daemon/job/serve.ts';
 import { becomeUser } from '../../../daemon/users.ts';
-import { checkCeph } from './ceph.ts';
+import { refuseContent } from '../new-store.ts';
+import { checkCeph, findCephCluster } from './ceph.ts';
 import { checkReadable, checkStoreDirectory } from './files.ts';
-import { ACCESS_CHECK_JOB } from './methods.ts';
+import { ACCESS_CHECK_JOB, STORE_CLUSTER_JOB } from './methods.ts';
 
 export const serveAccessCheck = jobServer(ACCESS_CHECK_JOB, async ({ user, store, clusterId, isNewCluster, files }) => {
   try {
@@ -15,4 +17,18 @@ export const serveAccessCheck = jobServer(ACCESS_CHECK_JOB, async ({ user, store
   } catch (error) {
     throw ArchipelagoError.from(error, `checking the store as the user ${user.name}`);
   }
+});
+
+export const serveStoreCluster = jobServer(STORE_CLUSTER_JOB, async ({ store, files }) => {
+  // The user of a container may have no name.
+  const uid = process.geteuid!();
+  const user = { name: String(uid), uid, gid: process.getegid!() };
+  for (const file of files) checkReadable(file, user);
+  if (store.kind === 'rados') return findCephCluster(store);
+  if (store.kind !== 'file' || !store.sharedDirectory)
+    throw new ArchipelagoError('invalid-argument', 'the store must be Ceph or a shared directory');
+  const clusterId = await clusterOfFileStore(store.directory);
+  await checkStoreDirectory(store.directory, clusterId, user);
+  if (clusterId === null) refuseContent(store.directory);
+  return clusterId;
 });

@@ -13,3 +13,8 @@ interface AccessRequest {
 }
 
 export const ACCESS_CHECK_JOB: JobKind<AccessRequest, void> = { name: 'access-check', parent: {} };
+
+export const STORE_CLUSTER_JOB: JobKind<Pick<AccessRequest, 'store' | 'files'>, string | null> = {
+  name: 'store-cluster',
+  parent: {},
+};

@@ -1,0 +1,185 @@
+/** The processes of the Helm chart's pods, as hosts on loopback addresses, with a stand-in for the Kubernetes API. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { status } from '@grpc/grpc-js';
+import { expect, it, onTestFinished } from 'vitest';
+import { AdminClient } from '../../../src/api/client/client.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
+import { ownLoopback } from '../../../src/setup/local/ports.ts';
+import { block, fails, range, serveDriver } from '../../integrations/csi/driver.ts';
+import { ACCOUNT, FakeKubernetes } from '../../integrations/kubernetes/fake-api.ts';
+import { waitFor } from '../../support/wait.ts';
+import { LAUNCHER, run } from '../support/processes.ts';
+
+const TIMEOUT = { timeout: 5 * 60_000 };
+
+class Pod {
+  output = '';
+  readonly ended: Promise<unknown>;
+  private readonly child: ChildProcess;
+
+  constructor(args: readonly string[], environment: object) {
+    this.child = spawn(process.execPath, [LAUNCHER, 'kubernetes', ...args], {
+      env: { ...process.env, ...environment },
+      detached: true,
+    });
+    for (const stream of [this.child.stdout!, this.child.stderr!])
+      stream.on('data', (text) => {
+        this.output += text;
+      });
+    this.ended = once(this.child, 'close').then(([code]) => code);
+    onTestFinished(() => this.kill());
+  }
+
+  async stop(): Promise<void> {
+    this.child.kill('SIGTERM');
+    await this.ended;
+  }
+
+  async kill(): Promise<void> {
+    if (this.child.exitCode === null && this.child.signalCode === null) process.kill(-this.child.pid!, 'SIGKILL');
+    await this.ended;
+  }
+
+  expectOutput(text: string): Promise<void> {
+    return waitFor(() => expect(this.output).toContain(text));
+  }
+
+  async expectFailure(text: string): Promise<void> {
+    expect({ code: await this.ended, output: this.output }).toEqual({ code: 4, output: expect.stringContaining(text) });
+  }
+}
+
+/** The host `voter` has the only voter and the controller. */
+async function startSite() {
+  const fake = await FakeKubernetes.start();
+  const home = (host: string) => join(fake.directory, host);
+  const socket = (host: string) => join(home(host), 'node/admin.sock');
+  const common = (host: string) => [
+    `--address=${fake.nodes.get(host)!.address}`,
+    `--credentials=${home('credentials')}`,
+  ];
+  for (const store of ['store', 'empty']) mkdirSync(home(store));
+  const network = ownLoopback().replace(/\d+$/, '');
+  for (const [index, host] of ['voter', 'worker', 'copy'].entries())
+    fake.addNode(host, `${network}${index + 1}`, { 'topology.kubernetes.io/zone': `zone-${host}` });
+  const node = (host: string, { mode = 'run', store = 'store' } = {}) => {
+    const settings = { store: { kind: 'file', directory: home(store), sharedDirectory: true } };
+    const own = [`--host=${host}`, `--data=${home(host)}`, `--admission=${fake.mountToken(host)}`, `--mode=${mode}`];
+    const shared = ['--voters=voter', `--settings=${JSON.stringify(settings)}`, `--stop-socket=${home('stop.sock')}`];
+    return new Pod(['node', ...common(host), ...own, ...shared], fake.environment);
+  };
+  const controller = () =>
+    new Pod(
+      [
+        'members',
+        ...common('voter'),
+        `--account=${ACCOUNT}`,
+        `--admission=${home('controller')}`,
+        `--socket=${socket('voter')}`,
+      ],
+      fake.environment,
+    );
+  const api = new AdminClient(socket('voter'), systemClock).request;
+  /** Resolves to the names of the members, once exactly these hosts have one with a lease. */
+  const members = (...hosts: string[]) =>
+    waitFor(async () => {
+      const { nodes } = await api('clusterStatus');
+      expect(nodes.map(({ host, lease }) => lease && host)).toEqual(hosts);
+      expect((await api('listHosts')).map(({ host }) => host)).toEqual(hosts);
+      return nodes.map(({ name }) => name);
+    });
+  return { fake, home, node, controller, api, members };
+}
+
+it('lets workers join, return as new members and leave, and follows them with the volumes', TIMEOUT, async () => {
+  const { fake, home, node, controller, api, members } = await startSite();
+  let worker = node('worker');
+  await worker.expectOutput('waiting to join the cluster');
+  expect(readdirSync(home('store'))).toEqual([]);
+  node('voter');
+  controller();
+  const [, first] = await members('voter', 'worker');
+  expect(await api('clusterStatus')).toMatchObject({
+    level: 7,
+    trash: expect.anything(),
+    nodes: [{ role: 'voter' }, { name: expect.stringMatching(/^worker-k8s-/), mayVote: false, zone: 'zone-worker' }],
+  });
+
+  const driver = await serveDriver(api, 'both', { host: 'voter' });
+  onTestFinished(driver.stop);
+  const { volume } = await driver.controller.CreateVolume({
+    name: 'pvc',
+    capacityRange: range(2 ** 20),
+    volumeCapabilities: [block()],
+  });
+  const target = { volumeId: volume!.volumeId, nodeId: 'worker', volumeCapability: block() };
+  const published = async () => (await driver.controller.ListVolumes({})).entries[0]!.status!.publishedNodeIds;
+  expect(await driver.node.NodeGetInfo()).toMatchObject({ nodeId: 'voter' });
+  await driver.controller.ControllerPublishVolume(target);
+  expect(await published()).toEqual(['worker']);
+
+  // The next pod waits for the previous one, and needs no Kubernetes.
+  fake.failure = 503;
+  const next = node('worker');
+  await next.expectOutput('waiting for the previous pod');
+  await worker.stop();
+  await next.expectOutput('"msg":"ready"');
+  fake.failure = null;
+  expect(await members('voter', 'worker')).toContain(first);
+  await next.kill();
+  await waitFor(() => fails(driver.controller.ControllerPublishVolume(target), status.UNAVAILABLE, 'is down'));
+
+  // A machine image has the directory of another host.
+  cpSync(home('worker'), home('copy'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
+  const copy = node('copy');
+  await copy.expectOutput('joined the cluster');
+  await copy.kill();
+  fake.nodes.delete('copy');
+
+  rmSync(home('worker'), { recursive: true });
+  worker = node('worker');
+  const [, second] = await members('voter', 'worker');
+  expect(second).not.toBe(first);
+  expect(await published()).toEqual([]);
+  await driver.controller.ControllerPublishVolume(target);
+  expect((await api('volumeInfo', { name: 'pvc' })).hold.nodes).toEqual([second]);
+  await driver.controller.ControllerUnpublishVolume({ ...target, nodeId: 'voter' });
+  expect(await published()).toEqual(['worker']);
+  await driver.controller.ControllerUnpublishVolume(target);
+  expect(await published()).toEqual([]);
+
+  await api('removeNode', { node: second! });
+  expect(await worker.ended).toBe(1);
+  node('worker');
+  expect(await members('voter', 'worker')).not.toContain(second);
+  expect(existsSync(join(home('worker'), 'former/removed'))).toBe(true);
+});
+
+it('creates no second cluster when the state or the store is missing, and restores the first', TIMEOUT, async () => {
+  const { home, node, api, members } = await startSite();
+  const founder = node('voter');
+  const [lost] = await members('voter');
+  await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
+  await api('createVolume', { body: { name: 'kept', size: 2 ** 20 } });
+  expect(await node('voter', { mode: 'check' }).ended).toBe(0);
+  await node('voter', { mode: 'check', store: 'empty' }).expectFailure('the store has no cluster');
+  await founder.stop();
+  const superblock = readFileSync(home('store/superblock'), 'utf8');
+
+  rmSync(home('voter'), { recursive: true });
+  const waiting = node('voter');
+  await waiting.expectOutput('archipelago cluster restore');
+  await waiting.stop();
+  expect(readFileSync(home('store/superblock'), 'utf8')).toBe(superblock);
+
+  const paused = node('voter', { mode: 'pause' });
+  await paused.expectOutput('the release is paused');
+  await run(process.execPath, [LAUNCHER, ...JSON.parse(paused.output).recovery.split(' ').slice(1)]);
+  await paused.stop();
+  node('voter');
+  expect(await members('voter')).not.toContain(lost);
+  expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
+});
