@@ -1,7 +1,7 @@
 # An Archipelago node, or the CLI. BASE must be an image with Node 24, npm and a shell; if none can be pulled,
 # scripts/base-image.sh builds one.
 # The image supports only the `file` store: it has no RADOS binding, and no tools for host devices or file systems. The
-# Kubernetes manifests do not use it.
+# Helm chart uses that of debian/Dockerfile.
 ARG BASE=node:24-bookworm-slim
 FROM ${BASE}
 LABEL org.opencontainers.image.title="Archipelago" \

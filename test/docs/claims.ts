@@ -7,6 +7,7 @@ type Claim = { readonly test: string } | { readonly notRun: string };
 const GUIDES: Claim = { test: 'e2e/manual/guides.system.test.ts' };
 const RECIPES: Claim = { test: 'e2e/manual/recipes.long.test.ts' };
 const KUBERNETES: Claim = { test: 'e2e/platforms/kubernetes-pods.long.test.ts' };
+const CHART: Claim = { test: 'e2e/platforms/kubernetes-chart.long.test.ts' };
 const NPM_INSTALL: Claim = { notRun: 'the test hosts cannot reach a registry' };
 
 const onHosts = (...sections: readonly string[]): Record<string, Claim> =>
@@ -59,12 +60,16 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/openstack.md': { '*': { test: 'e2e/openstack/cloud/guide.ts' } },
   'docs/guides/kubernetes.md': {
-    Installation: KUBERNETES,
+    'npm ci && npm run package': { notRun: 'it downloads packages and pushes an image; the tests call the same build' },
+    'kubectl patch storageprofile': { notRun: 'the tests cannot run KubeVirt' },
+    Installation: { test: 'e2e/platforms/helm/site.ts' },
+    'Installation with the host package': KUBERNETES,
     'Another kubelet directory or registry': KUBERNETES,
     'Creating a volume': KUBERNETES,
     'After a site restore': KUBERNETES,
-    'When a host fails': { notRun: 'the Kubernetes cluster of the tests has one host' },
+    'When a host fails': CHART,
   },
+  'docs/guides/kubernetes-operations.md': { '*': CHART },
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },
   'docs/guides/virtual-machines.md': { 'Grow a disk': { test: 'e2e/nbd/guest-growth.long.test.ts' }, '*': GUIDES },
   'docs/guides/data-protection.md': { '*': GUIDES },

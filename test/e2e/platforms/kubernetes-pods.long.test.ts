@@ -217,7 +217,7 @@ async function startWriters({ host, directory }: Installation): Promise<void> {
 async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Promise<void> {
   const sysctls = readSysctls();
   const { host, directory } = await install(await Hosts.create());
-  await host.run(commandsOf('Installation').replace('/usr/share/archipelago', directory));
+  await host.run(commandsOf('Installation with the host package').replace('/usr/share/archipelago', directory));
   await startWriters({ host, directory });
   for (const type of ['ext4', 'xfs'])
     expect(await host.run(`kubectl exec writer-${type} -- grep ' /data ' /proc/mounts`)).toMatch(

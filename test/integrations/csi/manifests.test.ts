@@ -1,57 +1,17 @@
 /** Checks the manifests against the Kubernetes API types, and against the driver that they start. */
-import { globSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Deployment } from 'kubernetes-types/apps/v1.d.ts';
 import type { CSIDriver } from 'kubernetes-types/storage/v1.d.ts';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { LAUNCHER, runToEnd } from '../../../chaos/process/programs.ts';
 import { DRIVER_NAME } from '../../../src/integrations/csi/identity.ts';
 import { longOnly } from '../../support/long-only.ts';
+import { problemsOf, type Resource } from './resource-types.ts';
 
-const ROOT = join(import.meta.dirname, '../../..');
-const DIRECTORY = join(ROOT, 'kubernetes');
-
-interface Resource {
-  readonly apiVersion: string;
-  readonly kind: string;
-  readonly [key: string]: unknown;
-}
-
-/** Renders them as a TypeScript program that fails to compile if Kubernetes would reject a key or value. */
-function programOf(resources: readonly Resource[]): string {
-  return resources
-    .map((resource, index) => {
-      const [version = '', group = 'core'] = resource.apiVersion.split('/').reverse();
-      return (
-        `export const r${index}: import('kubernetes-types/${group.split('.')[0]}/${version}').${resource.kind} = ` +
-        `${JSON.stringify(resource)};\n`
-      );
-    })
-    .join('');
-}
-
-async function problemsOf(resources: readonly Resource[]): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), 'manifests-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
-  const program = join(directory, 'manifests.ts');
-  writeFileSync(program, programOf(resources));
-  const options = [
-    '--noEmit',
-    '--strict',
-    '--skipLibCheck',
-    '--module',
-    'esnext',
-    '--moduleResolution',
-    'bundler',
-    '--types',
-    '',
-  ];
-  return (await runToEnd(join(ROOT, 'node_modules/.bin/tsc'), [...options, program], { directory })).stdout;
-}
+const DIRECTORY = join(import.meta.dirname, '../../../kubernetes');
 
 /** The files that `kubectl apply --recursive -f` reads. */
 const resources = globSync('**/*.{yaml,yml,json}', { cwd: DIRECTORY })
@@ -129,5 +89,7 @@ it('pass trims on and reserve an existing volume for its claim, in the guide too
   );
   const all = Object.groupBy([...resources, ...examples], ({ kind }) => kind);
   expect(all['StorageClass']).toMatchObject(Array(2).fill({ mountOptions: ['discard'] }));
-  expect(all['PersistentVolume']).toMatchObject([{ spec: { claimRef: { namespace: 'default', name: 'web' } } }]);
+  expect(all['PersistentVolume']).toMatchObject(
+    [{ name: 'store' }, { name: 'web' }].map((claimRef) => ({ spec: { claimRef } })),
+  );
 });

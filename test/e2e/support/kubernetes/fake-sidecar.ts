@@ -1,25 +1,31 @@
 /**
  * Stands in for a CSI sidecar: Debian and conda-forge have none. `node fake-sidecar.ts ROLE OPTIONS...` runs in the
- * sidecar's container, with the options, mounts and service account of kubernetes/driver.yaml. Like the real ones, the
+ * sidecar's container, with the options, mounts and service account of its manifest. Like the real ones, the
  * provisioner and the attacher wait for Probe at their start, retry each failure for ever with a growing delay and with
- * the resources of that moment, and notice the end of the driver's connection only at their next call. They elect no
- * leader.
+ * the resources of that moment, and notice the end of the driver's connection only at their next call. One of each role
+ * holds a Lease, and the others wait.
  */
+import { randomUUID } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Client, connectivityState, credentials, type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
+import type { Lease } from 'kubernetes-types/coordination/v1.d.ts';
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from 'kubernetes-types/core/v1.d.ts';
 import type { ObjectMeta } from 'kubernetes-types/meta/v1.d.ts';
 import type { CSINode, StorageClass, VolumeAttachment } from 'kubernetes-types/storage/v1.d.ts';
-import { ACCESS_MODE, type VolumeCapability } from '../../../../src/integrations/csi/messages.ts';
+import { ACCESS_MODE, LIST_PUBLISHED_NODES, type VolumeCapability } from '../../../../src/integrations/csi/messages.ts';
 import { FLAG, list, message, TEXT } from '../../../../src/integrations/csi/protobuf.ts';
 import { callsOf } from '../../../integrations/csi/calls.ts';
 
 const POLL_MS = 1_000;
 const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 5 * 60_000;
+/** The real attacher's default is a minute. */
+const COMPARE_MS = 15_000;
+const LEASE_MS = 15_000;
+const ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
 const NODE_ID = 'csi.alpha.kubernetes.io/node-id';
 const STORAGE = 'apis/storage.k8s.io/v1';
 const MODES: Readonly<Record<string, number>> = {
@@ -33,9 +39,10 @@ const client = new Client(`unix:${options['csi-address']}`, credentials.createIn
   'grpc.max_reconnect_backoff_ms': POLL_MS,
 });
 const identity = callsOf(client, 'Identity');
+const unlisted = new Set<string>();
 
 async function api<Value>(method: string, path: string, body?: object): Promise<Value> {
-  const token = readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token', 'utf8');
+  const token = readFileSync(`${ACCOUNT}/token`, 'utf8');
   const headers = {
     authorization: `Bearer ${token}`,
     'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
@@ -78,6 +85,24 @@ async function reconcile<Item extends { metadata?: ObjectMeta }>(
     });
     for (const item of items) if (!skipped.has(item.metadata!.uid!)) void attempt(item.metadata!.uid!, item);
   }
+}
+
+/** Resolves when this process holds the Lease, and exits when another has taken it. */
+async function lead(name: string): Promise<void> {
+  const leases = `apis/coordination.k8s.io/v1/namespaces/${readFileSync(`${ACCOUNT}/namespace`, 'utf8')}/leases`;
+  const holderIdentity = randomUUID();
+  const acquire = async () => {
+    const spec = { holderIdentity, renewTime: new Date().toISOString().replace('Z', '000Z') };
+    const lease = await api<Lease>('GET', `${leases}/${name}`).catch(() =>
+      api<Lease>('POST', leases, { metadata: { name }, spec }),
+    );
+    const isFresh = Date.now() - Date.parse(lease.spec!.renewTime!) < LEASE_MS;
+    if (lease.spec!.holderIdentity !== holderIdentity && isFresh) return false;
+    await api('PUT', `${leases}/${name}`, { ...lease, spec });
+    return true;
+  };
+  while (!(await acquire().catch(() => false))) await setTimeout(LEASE_MS / 5);
+  setInterval(() => void acquire().then((isHeld) => isHeld || process.exit(1), console.error), LEASE_MS / 5);
 }
 
 /** The socket may not exist. */
@@ -153,11 +178,12 @@ async function reclaim({ metadata, spec, status }: PersistentVolume): Promise<vo
 }
 
 async function attach(driver: string, { metadata, spec, status }: VolumeAttachment): Promise<void> {
-  if (status?.attached && !metadata!.deletionTimestamp) return;
+  if (status?.attached && !metadata!.deletionTimestamp && !unlisted.has(metadata!.uid!)) return;
   const path = `${STORAGE}/volumeattachments/${metadata!.name}`;
   const volume = (await api<PersistentVolume>('GET', `api/v1/persistentvolumes/${spec.source.persistentVolumeName}`))
     .spec!;
-  const { drivers } = (await api<CSINode>('GET', `${STORAGE}/csinodes/${spec.nodeName}`)).spec;
+  // The Node may have been deleted.
+  const { drivers } = (await api<CSINode>('GET', `${STORAGE}/csinodes/${spec.nodeName}`).catch(() => null))?.spec ?? {};
   const nodeId = drivers?.find(({ name }) => name === driver)?.nodeID ?? metadata!.annotations?.[NODE_ID];
   if (nodeId === undefined) throw new Error(`the driver is not registered on ${spec.nodeName}`);
   const target = { volumeId: volume.csi!.volumeHandle, nodeId };
@@ -171,6 +197,20 @@ async function attach(driver: string, { metadata, spec, status }: VolumeAttachme
   });
   await controller().ControllerPublishVolume({ ...target, volumeCapability: capabilityOf(volume, volume.csi!.fsType) });
   await api('PATCH', `${path}/status`, { status: { attached: true } });
+  unlisted.delete(metadata!.uid!);
+}
+
+/** Marks the attachments that the driver no longer lists, so that they are published again. */
+async function compareAttachments(): Promise<void> {
+  const { items } = await api<{ items: VolumeAttachment[] }>('GET', `${STORAGE}/volumeattachments`);
+  const { entries } = await controller().ListVolumes({});
+  for (const { metadata, spec, status } of items) {
+    if (!status?.attached || metadata!.deletionTimestamp) continue;
+    const { csi } = (await api<PersistentVolume>('GET', `api/v1/persistentvolumes/${spec.source.persistentVolumeName}`))
+      .spec!;
+    const published = entries.find(({ volume }) => volume!.volumeId === csi!.volumeHandle)?.status?.publishedNodeIds;
+    if (!published?.includes(metadata!.annotations![NODE_ID]!)) unlisted.add(metadata!.uid!);
+  }
 }
 
 /** Serves kubelet's plugin registration protocol. */
@@ -211,9 +251,14 @@ process.once('SIGTERM', () => process.exit(0));
 const driver = await waitForDriver();
 if (positionals[0] === 'csi-node-driver-registrar') register(driver);
 else if (positionals[0] === 'livenessprobe') serveHealth();
-else if (positionals[0] === 'csi-attacher')
-  await reconcile<VolumeAttachment>(`${STORAGE}/volumeattachments`, (each) => attach(driver, each));
-else {
+else if (positionals[0] === 'csi-attacher') {
+  await lead('attacher');
+  void reconcile<VolumeAttachment>(`${STORAGE}/volumeattachments`, (each) => attach(driver, each));
+  const { capabilities } = await controller().ControllerGetCapabilities();
+  if (capabilities.some(({ rpc }) => rpc?.type === LIST_PUBLISHED_NODES))
+    for (; ; await setTimeout(COMPARE_MS)) await compareAttachments().catch(console.error);
+} else {
+  await lead('provisioner');
   void reconcile('api/v1/persistentvolumes', reclaim);
   await reconcile<PersistentVolumeClaim>('api/v1/persistentvolumeclaims', (each) => provision(driver, each));
 }
