@@ -44,6 +44,15 @@ diskCache:
   hostPath: ""
   size: ""
 
+# What the voters need to write and read backups.
+backups:
+  # A ReadWriteMany claim of another driver, for /mnt/backups.
+  claimName: ""
+  # A Secret with environment variables for a bucket, such as AWS_ACCESS_KEY_ID.
+  credentialsSecret: ""
+  # A Secret with key files, for /etc/archipelago/backup-keys.
+  keySecret: ""
+
 # Further keys of node.toml, for all nodes.
 config: {}
 

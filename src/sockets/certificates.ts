@@ -198,6 +198,11 @@ function createServer(table: string, files: TlsFiles, limits: HeaderLimits, list
   }
 }
 
+/** Throws unless a server can use the files. */
+export function checkCertificate(table: string, files: TlsFiles): void {
+  createServer(table, files, { headersTimeout: 0, connectionsCheckingInterval: 0 }, () => undefined);
+}
+
 /** Returns the server's certificate and those of the client authorities. Throws unless a server can use the files. */
 export function checkMutualTls(table: string, files: MutualTlsFiles) {
   try {

@@ -52,6 +52,11 @@ csi.archipelago/ceph-conf: |
 {{- end }}
 {{- end }}
 
+{{/* The group of the files of a Secret. With `fsGroup` instead, kubelet could change every file of a shared store. */}}
+{{- define "archipelago.nodeGroups" -}}
+securityContext: { supplementalGroups: [0] }
+{{- end }}
+
 {{/* Gives the node's user the directories that kubelet has created for root, and an empty store. */}}
 {{- define "archipelago.prepare" -}}
 name: prepare
@@ -96,6 +101,9 @@ env:
   {{- /* It shortens a restart, during which the I/O of this host waits. */}}
   - name: NODE_COMPILE_CACHE
     value: /var/lib/archipelago/compile-cache
+{{- if and (eq $role "voter") $root.Values.backups.credentialsSecret }}
+envFrom: [{ secretRef: { name: {{ quote $root.Values.backups.credentialsSecret }} } }]
+{{- end }}
 securityContext: {{- include "archipelago.confined" $root.Values.user | nindent 2 }}
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
@@ -110,9 +118,12 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 {{- end }}
 
-{{/* Takes the root and a role. Returns the Secrets with certificates, by the table of the values that names each. */}}
-{{- define "archipelago.tlsSecrets" -}}
+{{/* Takes the root and a role. Returns the Secrets with certificates and keys, by their directories. */}}
+{{- define "archipelago.nodeSecrets" -}}
 {{- $values := (first .).Values -}}
+{{- if and (eq (last .) "voter") $values.backups.keySecret }}
+backup-keys: {{ quote $values.backups.keySecret }}
+{{- end }}
 {{- range $table := ternary (list "dashboard" "objects") (list "dashboard") (eq (last .) "voter") }}
 {{- with get $values $table }}
 {{- if and .enabled .tlsSecret }}
@@ -130,8 +141,11 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- if (first .).Values.store.ceph.monitors }}
 - { name: ceph, mountPath: /etc/ceph, readOnly: true }
 {{- end }}
-{{- range $table, $_ := include "archipelago.tlsSecrets" . | fromYaml }}
-- { name: {{ $table }}, mountPath: /etc/archipelago/{{ $table }}, readOnly: true }
+{{- range $name, $_ := include "archipelago.nodeSecrets" . | fromYaml }}
+- { name: {{ $name }}, mountPath: /etc/archipelago/{{ $name }}, readOnly: true }
+{{- end }}
+{{- if and (eq (last .) "voter") (first .).Values.backups.claimName }}
+- { name: backups, mountPath: /mnt/backups }
 {{- end }}
 {{- end }}
 
@@ -144,6 +158,7 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- if .ceph.monitors }}
 - name: ceph
   projected:
+    defaultMode: 288 # 0440
     sources:
       - secret: { name: {{ quote .ceph.secret }}, items: [{ key: {{ quote .ceph.secretKey }}, path: key }] }
       - downwardAPI:
@@ -157,7 +172,10 @@ terminationMessagePolicy: FallbackToLogsOnError
 {{- with $values.diskCache.hostPath }}
 - { name: cache, hostPath: { path: {{ quote . }}, type: DirectoryOrCreate } }
 {{- end }}
-{{- range $table, $secret := include "archipelago.tlsSecrets" . | fromYaml }}
-- { name: {{ $table }}, secret: { secretName: {{ quote $secret }} } }
+{{- range $name, $secret := include "archipelago.nodeSecrets" . | fromYaml }}
+- { name: {{ $name }}, secret: { secretName: {{ quote $secret }} } }
+{{- end }}
+{{- if and (eq (last .) "voter") $values.backups.claimName }}
+- { name: backups, persistentVolumeClaim: { claimName: {{ quote $values.backups.claimName }} } }
 {{- end }}
 {{- end }}

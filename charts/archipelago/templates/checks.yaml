@@ -39,6 +39,25 @@
 {{- end }}
 {{- end }}
 
+{{- /* Each host would join as a new member, or lose the access to its files and mounts. */ -}}
+{{- range $name, $keys := dict "voter" (list "stateDirectory" "user") "plugin" (list "kubeletDirectory") }}
+{{- $running := lookup "apps/v1" "DaemonSet" $.Release.Namespace (printf "archipelago-%s" $name) }}
+{{- range $key := ternary $keys list (gt (int (dig "status" "numberReady" 0 $running)) 0) }}
+{{- $old := dig "metadata" "annotations" (printf "csi.archipelago/%s" $key) "" $running }}
+{{- if and $.Release.IsUpgrade $old (ne $old (toJson (get $.Values $key))) }}
+  {{- fail (printf "%s is %s in the running cluster, and cannot change: did you omit --reset-then-reuse-values?" $key $old) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- /* A node cannot start from a volume that it must serve first. */ -}}
+{{- range compact (list .Values.store.directory.claimName .Values.backups.claimName) }}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace . }}
+{{- if eq (dig "metadata" "annotations" "volume.kubernetes.io/storage-provisioner" "" $claim) "csi.archipelago" }}
+  {{- fail (printf "the claim %s is an Archipelago volume: the nodes need one of another driver" .) }}
+{{- end }}
+{{- end }}
+
 {{- /* A misspelled voter would leave the cluster without a founder or without redundancy. `helm template` sees no Node. */ -}}
 {{- if and .Release.IsInstall (lookup "v1" "Namespace" "" "kube-system") }}
 {{- range .Values.voters }}

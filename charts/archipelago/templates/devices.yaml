@@ -1,6 +1,6 @@
 {{- /*
-The parent of each host's device helpers. No upgrade replaces it, because `fuse` devices end with it. Its template also
-keeps its image: `helm upgrade --wait` would otherwise wait for a replacement until it times out.
+The parent of each host's device helpers. No upgrade replaces it, because `fuse` devices end with it. Its template must
+not change in an ordinary upgrade either: `helm upgrade --wait` would wait for a replacement until it times out.
 */ -}}
 {{- $image := include "archipelago.image" . | fromYaml -}}
 {{- if .Values.devices.imageTag -}}
@@ -27,7 +27,11 @@ spec:
       priorityClassName: system-node-critical
       # A deleted pod waits this long for the unmount of its `fuse` devices.
       terminationGracePeriodSeconds: 3600
-      affinity: {{- include "archipelago.nodeAffinity" (list . "voter" "worker") | nindent 8 }}
+      # kubelet sets this label when the plugin registers. Unlike the voters and workers, it is the same in each revision.
+      affinity:
+        nodeAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            nodeSelectorTerms: [{ matchExpressions: [{ key: csi.archipelago/cluster, operator: Exists }] }]
       tolerations: [{ operator: Exists }]
       containers:
         - name: devices

@@ -20,6 +20,7 @@ spec:
       annotations: {{- include "archipelago.nodeAnnotations" . | nindent 8 }}
     spec:
       {{- include "archipelago.pod" . | nindent 6 }}
+      {{- include "archipelago.nodeGroups" . | nindent 6 }}
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       automountServiceAccountToken: false

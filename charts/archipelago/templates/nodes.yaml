@@ -3,7 +3,11 @@
 ---
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: {{- include "archipelago.metadata" (list $ $role) | nindent 2 }}
+metadata:
+  {{- include "archipelago.metadata" (list $ $role) | nindent 2 }}
+  annotations:
+    csi.archipelago/stateDirectory: {{ toJson $.Values.stateDirectory | quote }}
+    csi.archipelago/user: {{ toJson $.Values.user | quote }}
 spec:
   selector:
     matchLabels: {{- include "archipelago.selector" $role | nindent 6 }}
@@ -23,6 +27,7 @@ spec:
       annotations: {{- include "archipelago.nodeAnnotations" $ | nindent 8 }}
     spec:
       {{- include "archipelago.hostPod" $ | nindent 6 }}
+      {{- include "archipelago.nodeGroups" $ | nindent 6 }}
       serviceAccountName: archipelago-node
       priorityClassName: system-node-critical
       terminationGracePeriodSeconds: 120
@@ -57,7 +62,11 @@ spec:
           projected:
             sources:
               - serviceAccountToken: { audience: archipelago-admission, expirationSeconds: 600, path: token }
-              - secret: { name: {{ include "archipelago.admissionSecret" $ }}, items: [{ key: ca.crt, path: ca.crt }] }
+              # Only a joining host needs it.
+              - secret:
+                  name: {{ include "archipelago.admissionSecret" $ }}
+                  items: [{ key: ca.crt, path: ca.crt }]
+                  optional: true
         - name: stop
           hostPath: { path: /run/csi.archipelago/node, type: DirectoryOrCreate }
 {{- end }}

@@ -2,7 +2,10 @@
 {{- $directory := printf "%s/plugins/csi.archipelago" .Values.kubeletDirectory -}}
 apiVersion: apps/v1
 kind: DaemonSet
-metadata: {{- include "archipelago.metadata" (list . "plugin") | nindent 2 }}
+metadata:
+  {{- include "archipelago.metadata" (list . "plugin") | nindent 2 }}
+  annotations:
+    csi.archipelago/kubeletDirectory: {{ toJson .Values.kubeletDirectory | quote }}
 spec:
   selector:
     matchLabels: {{- include "archipelago.selector" "plugin" | nindent 6 }}

@@ -1,4 +1,4 @@
-/** Finds the keyring file that librados uses for a user. */
+/** Finds the file with the key that librados uses for a user: a keyring, or a `keyfile`, which takes precedence. */
 import { readFileSync, statSync } from 'node:fs';
 
 const DEFAULT_KEYRINGS =
@@ -8,9 +8,12 @@ const DEFAULT_KEYRINGS =
  * Returns the first existing candidate, or null. `user` has no `client.` prefix. Throws if `confFile` is unreadable.
  */
 export function findKeyring(confFile: string, user: string): string | null {
-  const bySection = keyringSettings(readFileSync(confFile, 'utf8'));
-  const setting =
-    bySection.get(`client.${user}`) ?? bySection.get('client') ?? bySection.get('global') ?? DEFAULT_KEYRINGS;
+  const conf = readFileSync(confFile, 'utf8');
+  const settingOf = (key: string) => {
+    const bySection = settingsOf(conf, key);
+    return bySection.get(`client.${user}`) ?? bySection.get('client') ?? bySection.get('global');
+  };
+  const setting = settingOf('keyfile') ?? settingOf('keyring') ?? DEFAULT_KEYRINGS;
   const variables: Readonly<Record<string, string>> = {
     cluster: 'ceph',
     type: 'client',
@@ -23,12 +26,12 @@ export function findKeyring(confFile: string, user: string): string | null {
   return candidates.find((path) => path !== '' && statSync(path, { throwIfNoEntry: false })?.isFile()) ?? null;
 }
 
-function keyringSettings(conf: string): Map<string, string> {
+function settingsOf(conf: string, key: string): Map<string, string> {
   const settings = new Map<string, string>();
   let section = 'global';
   for (const line of conf.split('\n')) {
     section = /^\s*\[([^\]]+)\]/.exec(line)?.[1]?.trim() ?? section;
-    const value = /^\s*keyring\s*=\s*["']?([^#;"']*)/.exec(line)?.[1];
+    const value = new RegExp(`^\\s*${key}\\s*=\\s*["']?([^#;"']*)`).exec(line)?.[1];
     if (value !== undefined) settings.set(section, value.trim());
   }
   return settings;

@@ -10,6 +10,8 @@ import { VERSION as version } from '../../daemon/version.ts';
 import { waitForStop } from '../../integrations/kubernetes/devices/node-stop.ts';
 import { finishNewCluster, isUnfinished } from '../../setup/host/new-cluster.ts';
 import { Enrollment } from '../../setup/kubernetes/enrollment.ts';
+import { NodeState } from '../../setup/kubernetes/node-state.ts';
+import { checkUpgrade } from '../../setup/kubernetes/upgrade-check.ts';
 
 const POLL_MS = 250;
 const FOR_EVER = { clock, timeoutMs: Number.POSITIVE_INFINITY, intervalMs: POLL_MS };
@@ -20,8 +22,8 @@ export async function runNodePod(
   run: (config: NodeConfig, whenToStop: (signal: Promise<string>) => Promise<string>) => Promise<void>,
 ): Promise<void> {
   const log = openLog({ name: options.host, logLevel: 'info' }, 'enrollment');
+  if (options.mode === 'check') return checkUpgrade(new NodeState(options), clock);
   const enrollment = new Enrollment(options, { clock, version, log });
-  if (options.mode === 'check') return enrollment.check().then(() => log.info({}, 'the settings fit the store'));
   await waitForPreviousPod(options.data, log);
   if (options.mode === 'pause') return pauseForRecovery(enrollment, log);
   const config = await enrollment.enroll();

@@ -41,7 +41,8 @@ export async function diagnose(
     attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
     attempt('ganeti', 'The Ganeti installation', () => (around.host ? checkGaneti(environment.clock) : [])),
     attempt('openstack', 'The OpenStack settings', () => (around.host ? checkOpenStack(environment.clock) : [])),
-    attempt('modules', 'The kernel modules', () => checkModules('/')),
+    // A node's pod sees no devices. The pod of the device helpers checks the kernel.
+    attempt('modules', 'The kernel modules', () => (around.env['KUBERNETES_SERVICE_HOST'] ? [] : checkModules('/'))),
     checkTools(around.env['PATH'] ?? ''),
   ]);
   return groups.flat();

@@ -22,6 +22,7 @@ import { markUnfinished, UNFINISHED_FILE } from '../host/new-cluster.ts';
 import { type JoinEnvironment, requestJoin } from '../local/join-request.ts';
 import { refuseUsed } from '../local/new-node.ts';
 import { type MemberIdentity, NodeState } from './node-state.ts';
+import { refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
 
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const FIRST_RETRY_MS = 1_000;
@@ -66,20 +67,15 @@ export class Enrollment {
     return `archipelago cluster restore --config ${file}`;
   }
 
-  /** Changes nothing. Throws unless the host's member could start with these settings. */
-  async check(): Promise<void> {
-    const existing = this.state.readIdentity();
-    const storeCluster = await this.storeCluster();
-    if (existing === null || !pathExists(this.state.plan(existing).raftDirectory)) return;
-    if (storeCluster !== existing.clusterId) throw otherStoreError(storeCluster, existing.clusterId);
-  }
-
   /** Returns null after making the directory ready for a new member. */
   private existingMember(): MemberIdentity | null {
     const { state, environment } = this;
     const identity = state.readIdentity();
     const obstacle = identity && this.obstacleTo(identity);
-    if (identity !== null && obstacle === null) return identity;
+    if (identity !== null && obstacle === null) {
+      refuseOtherLocation(state.planAnyMember().store, identity.store);
+      return identity;
+    }
     if (identity !== null) {
       environment.log.warn({ member: identity.name }, `${obstacle}: this host needs a new member`);
       state.setAside();
@@ -106,7 +102,7 @@ export class Enrollment {
     const { state, environment } = this;
     // The controllers of a new installation have no node yet, and so refuse.
     const invitation = await this.invitation().catch(() => null);
-    if (invitation !== null) throw otherStoreError(null, invitation.cluster);
+    if (invitation !== null) refuseOtherCluster(null, invitation.cluster);
     const { self } = await this.newIdentity();
     const clusterId = randomBytes(16).toString('hex');
     markUnfinished(state.paths.directory);
@@ -121,7 +117,8 @@ export class Enrollment {
       const token = await this.invitation().catch((error: unknown) => this.reportWait(error, storeCluster));
       if (token !== null) {
         storeCluster ??= await this.storeCluster();
-        if (storeCluster !== token.cluster) throw otherStoreError(storeCluster, token.cluster);
+        refuseOtherLocation(this.state.planAnyMember().store, token.store);
+        refuseOtherCluster(storeCluster, token.cluster);
         const identity = await this.redeem(token).catch((error: unknown) => this.reportWait(error, null));
         if (identity !== null) {
           log.info({ member: identity.name }, 'joined the cluster');
@@ -174,7 +171,7 @@ export class Enrollment {
   }
 
   private storeCluster(): Promise<string | null> {
-    return findStoreCluster(this.state.plan({ name: 'unknown', clusterId: '0'.repeat(32) }), this.environment.clock);
+    return findStoreCluster(this.state.planAnyMember(), this.environment.clock);
   }
 
   private async zone(): Promise<string | undefined> {
@@ -182,11 +179,4 @@ export class Enrollment {
     const zone = (await new KubernetesApi(credentials).node(host)).metadata.labels[ZONE_LABEL];
     return zone !== undefined && zoneProblem(zone) === null ? zone : undefined;
   }
-}
-
-function otherStoreError(storeCluster: string | null, clusterId: string): ArchipelagoError {
-  const found = storeCluster === null ? 'no cluster' : `the cluster ${storeCluster}`;
-  return new ArchipelagoError('conflict', `the store has ${found}, but the nodes belong to the cluster ${clusterId}`, {
-    hint: "check the chart's `store`, and that this host mounts a shared directory",
-  });
 }

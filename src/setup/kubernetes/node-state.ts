@@ -20,6 +20,15 @@ const identitySchema = z.object(
   nodeFileSchema.pick({ name: true, clusterId: true, host: true, zone: true, voter: true, bootstrap: true, join: true })
     .shape,
 );
+/** Loose, so that a version can read the file of its successor after a rollback. */
+const storedSchema = identitySchema.extend({
+  store: z.object({
+    kind: z.string(),
+    mapsPool: z.string().optional(),
+    blocksPool: z.string().optional(),
+    namespace: z.string().optional(),
+  }),
+});
 const RESERVED_KEYS = [...Object.keys(identitySchema.shape), 'listen', 'dataListen', 'dataDirectory'];
 const HEADER = "# Written at each start of the node's pod. Make changes in the values of the Helm chart.\n\n";
 
@@ -43,12 +52,12 @@ export class NodeState {
     this.addresses = { control, data: nextPort(control) };
   }
 
-  /** Returns null if the host has no member. */
-  readIdentity(): MemberIdentity | null {
+  /** Returns the member with the store that it has last used, or null if the host has no member. */
+  readIdentity(): z.output<typeof storedSchema> | null {
     const { config: file } = this.paths;
     if (!pathExists(file)) return null;
     try {
-      return identitySchema.parse(parse(readFileSync(file, 'utf8')));
+      return storedSchema.parse(parse(readFileSync(file, 'utf8')));
     } catch (cause) {
       const reason = cause instanceof z.ZodError ? z.prettifyError(cause) : (cause as Error).message;
       const hint = `restore the file, or move ${this.paths.directory} away so that the host joins as a new member`;
@@ -60,14 +69,14 @@ export class NodeState {
     return { name, peerId, ...this.addresses };
   }
 
-  /** Returns the configuration that `write` would store. */
-  plan(identity: MemberIdentity): NodeConfig {
-    return parseConfig(this.toml(identity), this.paths.config);
+  /** Returns the configuration that `write` would store, with a placeholder for the identity. */
+  planAnyMember(): NodeConfig {
+    return parseConfig(this.toml({ name: 'unknown', clusterId: '0'.repeat(32) }), this.paths.config);
   }
 
   write(identity: MemberIdentity): NodeConfig {
-    const config = this.plan(identity);
     const text = this.toml(identity);
+    const config = parseConfig(text, this.paths.config);
     // A node must be able to restart while its disk is full.
     if (!pathExists(config.file) || readFileSync(config.file, 'utf8') !== text) writeAtomically(config.file, text);
     return config;

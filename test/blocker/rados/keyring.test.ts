@@ -9,6 +9,7 @@ it.each([
   ['[client]\n\tkeyring=DIR/b ; comment\n[global]\nkeyring = DIR/a', 'b'],
   ['[client.app]\nkeyring = "DIR/a"\n[client]\nkeyring = DIR/b\n[client.other]\nkeyring = DIR/b', 'a'],
   ['[global]\nkeyring = DIR/missing, DIR/$cluster.$name.keyring, DIR/a\n# keyring = DIR/b', 'ceph.client.app.keyring'],
+  ['[global]\nkeyfile = DIR/a\n[client.app]\nkeyring = DIR/b', 'a'],
   ['[global]\nkeyring = DIR/missing\n[osd]\nkeyring = DIR/a', null],
 ])('finds the keyring of client.app by %j', (conf, expected) => {
   const directory = mkdtempSync(join(tmpdir(), 'keyring-'));

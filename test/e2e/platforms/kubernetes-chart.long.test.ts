@@ -3,6 +3,7 @@
  * the `fuse` driver. The sidecars are stand-ins: support/kubernetes/fake-sidecar.ts. Each test continues the previous.
  */
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
+import { parseAllDocuments } from 'yaml';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -94,6 +95,7 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
     report({ installation, firstRecords: await secondsOf(() => writers.start()) });
     expect(await writers.hosts()).toEqual(ON_WORKER);
     await expectUsualMembers();
+    expect(await site.run('archipelago doctor')).not.toMatch(/\[(modules|keyring)\]/);
     const { level, latestLevel, trash } = await site.status();
     expect({ level, trash }).toEqual({ level: latestLevel, trash: expect.anything() });
   });
@@ -101,8 +103,17 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
   it('keeps the pods writing through a refused upgrade, an upgrade and a rollback', TIMEOUT, async () => {
     const members = await expectUsualMembers();
     const { metadata } = await site.pod('worker', 'host4');
-    await expect(site.upgrade('--set store.ceph.blocksPool=other')).rejects.toThrow("pool 'other'");
-    await expect(site.upgrade('--set config.logLevel=loud')).rejects.toThrow('logLevel');
+    await site.run('kubectl create secret generic broken --from-literal=tls.crt=x --from-literal=tls.key=x');
+    for (const [values, refusal] of Object.entries({
+      'store.ceph.blocksPool=maps': "the cluster uses the pools 'maps' and 'blocks'",
+      'config.logLevel=loud': 'logLevel',
+      'dashboard.enabled=true,dashboard.tlsSecret=broken': 'contains no certificate',
+      'ports.admin=10250': 'is in use',
+      'stateDirectory=/var/lib/other': 'cannot change',
+      'kubeletDirectory=/var/lib/other': 'cannot change',
+      'user=1000': 'cannot change',
+    }))
+      await expect(site.upgrade(`--set ${values}`)).rejects.toThrow(refusal);
     expect((await site.pod('worker', 'host4')).metadata!.uid).toBe(metadata!.uid);
     // The next rollback would return to the failed revision.
     await site.run('helm rollback archipelago 1');
@@ -161,8 +172,9 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
       await site.worker.boot();
     });
     report({ shutdown, reboot });
-    // systemd would wait 90 seconds for a process that hangs.
-    expect(shutdown).toBeLessThan(80);
+    expect(await site.worker.run('cat /var/log/pods/*devices*/devices/0.log')).toMatch(
+      /"unmapped":2,"failed":0.*the node has stopped/s,
+    );
     expect(await site.run('kubectl --namespace default exec ext4-0 -- cat /data/unsynced')).toBe('closed');
     expect(await expectUsualMembers()).toEqual(members);
   });
@@ -258,13 +270,18 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
     await writers.resume();
   });
 
-  it('starts over on a directory, with the object gateway and the dashboard', TIMEOUT, async () => {
+  it('starts over on a directory with the gateway and the dashboard, after a wrong image', TIMEOUT, async () => {
     await writers.stop();
-    await site.run(`helm uninstall archipelago --wait; kubectl delete pods --all; mkdir /srv/store`);
-    await site.install(`--set-json 'store.ceph.monitors=[]' --set store.ceph.secret= --set store.directory.hostPath=/srv/store \
-      --set 'voters={host1}' --set workers.nodeSelector.role=none --set stateDirectory=/var/lib/second \
-      --set objects.enabled=true,objects.filesPage=true,objects.insecure=true,dashboard.enabled=true,dashboard.insecure=true`);
+    await site.run(`${operations('Uninstalling').join('')}kubectl delete pods --all; mkdir /srv/store`);
+    const values = [
+      'image.tag=missing,voters={host1},workers.nodeSelector.role=none,stateDirectory=/var/lib/second',
+      'objects.enabled=true,objects.filesPage=true,objects.insecure=true,dashboard.enabled=true,dashboard.insecure=true',
+    ];
+    await site.install(`--wait=hookOnly --set '${values.join()}'`, '--set store.directory.hostPath=/srv/store');
+    await converge(async () => expect((await site.pod('voter', 'host1')).status!.containerStatuses).toBeDefined());
+    await site.upgrade('--set image.tag=first --wait');
     await site.expectMembers(['host1'], []);
+    await site.run('archipelago account create demo');
     await site.run(operations('Objects, the dashboard and metrics')[0]!);
     const token = await site.run('kubectl get secret archipelago-metrics --output=jsonpath={.data.token} | base64 -d');
     const get = (url: string) =>
@@ -272,5 +289,21 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
     expect(await get('10.0.0.1:7003/metrics')).toContain('archipelago_raft_has_leader');
     for (const port of [7003, 7007]) expect(await get(`--location 10.0.0.1:${port}`)).toContain('<script');
     await get('10.0.0.1:7006/healthcheck');
+  });
+
+  it('backs the site up to a claim, with a key from a Secret', TIMEOUT, async () => {
+    const [volume, claim] = parseAllDocuments(
+      blocksOf('docs/guides/kubernetes.md', 'yaml', 'Installation')[0]!.replaceAll('store', 'backups'),
+    ).map((each) => each.toJS());
+    await site.run('install -d -o 61007 -g 61007 /srv/backups');
+    await site.create([
+      { ...volume, spec: { ...volume.spec, nfs: undefined, mountOptions: [], hostPath: { path: '/srv/backups' } } },
+      claim,
+    ]);
+    await site.run(
+      `archipelago volume create kept --size 1M\n${operations('Backups')[0]}\narchipelago schedule run site`,
+    );
+    const list = 'archipelago backup ls --from /mnt/backups/site --key-file /etc/archipelago/backup-keys/site.key';
+    await converge(async () => expect(await site.run(list)).toContain('kept'));
   });
 });

@@ -24,6 +24,7 @@ const EVERYTHING = {
   image: { ...REQUIRED.image, pullSecrets: ['registry'] },
   objects: { enabled: true, filesPage: true, tlsSecret: 'objects-tls' },
   snapshots: { groups: true },
+  backups: { claimName: 'backups', credentialsSecret: 'bucket', keySecret: 'keys' },
   diskCache: { hostPath: '/mnt/ssd', size: '200G' },
   config: {
     store: { cacheBytes: 1_073_741_824 },
@@ -65,7 +66,7 @@ async function configOf({ containers }: PodSpec, address = '10.0.0.1') {
     state = new NodeState(options);
   };
   await runCli(args, { handlers: { ...NO_HANDLERS, nodePod }, clock: systemClock, version: VERSION });
-  return state!.plan({ name: 'n1', clusterId: '0'.repeat(32) });
+  return state!.planAnyMember();
 }
 
 requireTools(['helm'])('the Helm chart', () => {
@@ -133,6 +134,15 @@ requireTools(['helm'])('the Helm chart', () => {
         capabilities: { drop: ['ALL'] },
       });
     }
+  });
+
+  it('keeps the template of the device helpers when the hosts change, and never replaces their pods', async () => {
+    const specOf = async (values: object) => (await render(values)).find((each) => nameOf(each) === 'devices')!['spec'];
+    const spec = await specOf(CEPH);
+    expect(spec).toMatchObject({ updateStrategy: { type: 'OnDelete' } });
+    expect(await specOf({ ...EVERYTHING, ...REQUIRED, voters: ['x'], workers: { nodeSelector: { a: 'b' } } })).toEqual(
+      spec,
+    );
   });
 
   it('configures nodes that listen only on what the values name', async () => {

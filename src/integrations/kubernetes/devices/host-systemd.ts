@@ -10,14 +10,14 @@ const LOGIND = ['org.freedesktop.login1', '/org/freedesktop/login1', 'org.freede
 /** The units of kubelet in common distributions. systemd ignores those that a host lacks. */
 const KUBELETS = ['kubelet', 'k3s', 'k3s-agent', 'rke2-server', 'rke2-agent', 'k0sworker', 'k0scontroller'];
 
-/** systemd stops the scope after kubelet, and before the network and the mounts. */
+/** systemd stops the scope after kubelet, and before the network, the mounts and the runtime that keeps our log. */
 const SCOPE = [
   '--scope',
   '--quiet',
   '--collect',
   '--description=Archipelago volumes of this host',
   '--property=TimeoutStopSec=5min',
-  '--property=After=network.target network-online.target local-fs.target remote-fs.target',
+  '--property=After=network.target network-online.target local-fs.target remote-fs.target containerd.service crio.service',
   `--property=Before=${KUBELETS.map((name) => `${name}.service`).join(' ')}`,
 ];
 /** Reports SIGTERM, and ends only with its standard input. So it never outlives the pod. */

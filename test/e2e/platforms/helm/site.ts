@@ -62,12 +62,13 @@ export class Site {
       ${INSTALLATION[1]}`);
   }
 
-  /** The guide's command. `options` are appended. */
-  install(options = ''): Promise<string> {
+  /** The guide's command. `options` are appended, and `store` replaces its last line. */
+  install(options = '', store?: string): Promise<string> {
     const command = INSTALLATION[2]!
       .replace('registry.example.org/archipelago', PRODUCT_REPOSITORY)
       .replace('10.0.0.254', this.monitor())
-      .trim();
+      .trim()
+      .replace(/.*$/, (line) => store ?? line);
     return this.run(`${command} --set image.tag=first,devices.driver=fuse --timeout 10m ${options}`);
   }
 
