@@ -7,6 +7,7 @@ export interface JsonRequest extends RequestOptions {
   readonly body?: object | undefined;
   /** Names the server in errors. */
   readonly server: string;
+  /** How long the server may be silent. */
   readonly timeoutMs: number;
   readonly maxResponseBytes?: number;
 }
@@ -17,18 +18,18 @@ const MAX_BYTES = 1 << 20;
 export async function requestJson(request: JsonRequest): Promise<{ status: number; body: unknown }> {
   const { body, server, timeoutMs, maxResponseBytes = MAX_BYTES, ...options } = request;
   const headers = { 'content-type': 'application/json', ...options.headers };
-  const signal = AbortSignal.timeout(timeoutMs);
   try {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      (options.socketPath === undefined ? https : http)
-        .request({ ...options, headers, signal, agent: false }, resolve)
-        .on('error', reject)
-        .end(JSON.stringify(body));
+      const protocol = options.socketPath === undefined ? https : http;
+      const sent = protocol.request({ ...options, headers, timeout: timeoutMs, agent: false }, resolve);
+      sent.on('timeout', () => sent.destroy(new Error(`no response within ${timeoutMs / 1000} s`)));
+      sent.on('error', reject).end(JSON.stringify(body));
     });
     return { status: response.statusCode!, body: await readJson(response, maxResponseBytes) };
   } catch (cause) {
-    const reason = signal.aborted ? `no response within ${timeoutMs / 1000} s` : (cause as Error).message;
-    throw new ArchipelagoError('unavailable', `the request to ${server} failed: ${reason}`, { cause });
+    throw new ArchipelagoError('unavailable', `the request to ${server} failed: ${(cause as Error).message}`, {
+      cause,
+    });
   }
 }
 

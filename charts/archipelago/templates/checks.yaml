@@ -50,6 +50,12 @@
 {{- end }}
 {{- end }}
 
+{{- with lookup "apps/v1" "DaemonSet" .Release.Namespace "archipelago-voter" }}
+{{- if and $.Values.paused (gt (mul 2 (dig "status" "numberReady" 0 .)) (int64 (dig "status" "desiredNumberScheduled" 0 .))) }}
+  {{- fail "most voters are ready, so the cluster needs no recovery: `paused` would only stop the I/O of its pods" }}
+{{- end }}
+{{- end }}
+
 {{- /* A node cannot start from a volume that it must serve first. */ -}}
 {{- range compact (list .Values.store.directory.claimName .Values.backups.claimName) }}
 {{- $claim := lookup "v1" "PersistentVolumeClaim" $.Release.Namespace . }}

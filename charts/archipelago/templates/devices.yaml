@@ -42,11 +42,18 @@ spec:
             - -c
             - |
               trap 'kill $service; wait $service; exit 0' TERM
-              while :; do archipelago kubernetes devices "$@" & service=$!; wait $service; sleep 1; done
+              while :; do
+                archipelago kubernetes devices "$@" & service=$!
+                wait $service
+                # The container of a pod that was deleted by force still serves this host.
+                if [ $? = 4 ]; then exit 4; fi
+                sleep 1
+              done
             - devices
           args: [--driver={{ .Values.devices.driver }}, --node-group={{ int .Values.user }}]
           env: {{- include "archipelago.deviceEnv" . | nindent 12 }}
           resources: { requests: {{ toJson .Values.resources.devices }} }
+          terminationMessagePolicy: FallbackToLogsOnError
           securityContext: {{- include "archipelago.privileged" . | nindent 12 }}
           volumeMounts:
             {{- include "archipelago.deviceMounts" "Bidirectional" | nindent 12 }}

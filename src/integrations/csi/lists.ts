@@ -14,7 +14,10 @@ export interface ListRequest {
   readonly startingToken: string;
 }
 
-/** Returns one page. `origin` limits it to the children of one volume or snapshot. `fields` must include the name and kind. */
+/**
+ * Returns one page. `origin` limits it to the children of one volume or snapshot. `fields` must include the name and
+ * the kind.
+ */
 export async function list(
   api: AdminRequest,
   kind: VolumeView['kind'],

@@ -9,7 +9,7 @@ import { openLog } from '../../daemon/log.ts';
 import { VERSION as version } from '../../daemon/version.ts';
 import { waitForStop } from '../../integrations/kubernetes/devices/node-stop.ts';
 import { finishNewCluster, isUnfinished } from '../../setup/host/new-cluster.ts';
-import { Enrollment } from '../../setup/kubernetes/enrollment.ts';
+import { HostEnrollment } from '../../setup/kubernetes/enrollment.ts';
 import { NodeState } from '../../setup/kubernetes/node-state.ts';
 import { checkUpgrade } from '../../setup/kubernetes/upgrade-check.ts';
 
@@ -23,7 +23,7 @@ export async function runNodePod(
 ): Promise<void> {
   const log = openLog({ name: options.host, logLevel: 'info' }, 'enrollment');
   if (options.mode === 'check') return checkUpgrade(new NodeState(options), clock);
-  const enrollment = new Enrollment(options, { clock, version, log });
+  const enrollment = new HostEnrollment(options, { clock, version, log });
   await waitForPreviousPod(options.data, log);
   if (options.mode === 'pause') return pauseForRecovery(enrollment, log);
   const config = await enrollment.enroll();
@@ -37,7 +37,7 @@ async function waitForPreviousPod(directory: string, log: Log): Promise<void> {
   await retryUntil({ ...FOR_EVER, retryOn: ({ code }) => code === 'in-use' }, () => lockDirectory(directory));
 }
 
-async function pauseForRecovery(enrollment: Enrollment, log: Log): Promise<never> {
+async function pauseForRecovery(enrollment: HostEnrollment, log: Log): Promise<never> {
   log.warn({ recovery: (await enrollment.prepareRecovery()) ?? undefined }, 'the release is paused: no node runs');
   for (;;) await pause(clock, 3_600_000);
 }

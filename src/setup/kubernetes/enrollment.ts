@@ -2,8 +2,8 @@
  * Gives a host of the Helm chart its member: the existing one, the first of a new cluster, or one that joins.
  *
  * Invariant: a host creates a cluster only if it is the first voter, has no member, finds no cluster in the store, and
- * gets no invitation. Each step can be interrupted. A join that was accepted but not recorded leaves a member that never
- * starts, which the controller removes once the host has another.
+ * gets no invitation. Each step can be interrupted. A join that was accepted but not recorded leaves a member that
+ * never starts, which the controller removes once the host has another.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
@@ -29,16 +29,16 @@ const FIRST_RETRY_MS = 1_000;
 const MAX_RETRY_MS = 10_000;
 const RECOVERY_GUIDE = 'docs/guides/kubernetes-operations.md';
 
-export interface EnrollmentEnvironment extends JoinEnvironment {
+export interface HostEnrollmentEnvironment extends JoinEnvironment {
   readonly log: Log;
 }
 
-export class Enrollment {
+export class HostEnrollment {
   private readonly options: NodePodOptions;
-  private readonly environment: EnrollmentEnvironment;
+  private readonly environment: HostEnrollmentEnvironment;
   private readonly state: NodeState;
 
-  constructor(options: NodePodOptions, environment: EnrollmentEnvironment) {
+  constructor(options: NodePodOptions, environment: HostEnrollmentEnvironment) {
     this.options = options;
     this.environment = environment;
     this.state = new NodeState(options);

@@ -63,6 +63,29 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'user-mode-linux'])('a host with 
     expect(Number(megabytes)).toBeGreaterThan(200);
   });
 
+  it("keeps a device through the replacement of the Helm chart's service of device helpers", async () => {
+    const read = await host.run(`
+      export ARCHIPELAGO_MAPPED=/run/csi.archipelago/mapped
+      start() {
+        systemd-run --quiet --collect --unit=$1 --setenv=ARCHIPELAGO_MAPPED --working-directory=/srv \
+          archipelago kubernetes devices --driver nbd --node-group 0
+        until journalctl --unit=$1 | grep "$2" >&2; do sleep 1; done
+      }
+      start first-pod '"ready"'
+      archipelago volume create pod --size 16M >&2
+      ARCHIPELAGO_HELPER_SOCKET=/run/csi.archipelago/helpers.sock archipelago volume map pod >&2
+      device=$(sed -n 's/^device //p' $ARCHIPELAGO_MAPPED/*[0-9])
+      systemctl kill --signal=KILL first-pod
+      printf 'without a helper, ' | dd of=$device conv=fsync
+      start second-pod 'adopted a device'
+      systemctl restart archipelago-front@n1 archipelago@n1
+      echo reconnected | dd of=$device bs=18 seek=1 conv=fsync
+      dd if=$device iflag=direct count=1 | head -c 29
+      archipelago volume unmap pod >&2
+      systemctl stop second-pod`);
+    expect(read).toBe('without a helper, reconnected');
+  });
+
   it('disconnects the device in a shutdown, and loses no closed file', async () => {
     await host.run(`systemd-run --property='ExecStop=/bin/sh -c "echo closed >/srv/web/closed"' sleep infinity`);
     expect(await host.shutDown()).toEqual([]);

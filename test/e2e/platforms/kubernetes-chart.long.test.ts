@@ -112,6 +112,7 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
       'stateDirectory=/var/lib/other': 'cannot change',
       'kubeletDirectory=/var/lib/other': 'cannot change',
       'user=1000': 'cannot change',
+      'paused=true': 'needs no recovery',
     }))
       await expect(site.upgrade(`--set ${values}`)).rejects.toThrow(refusal);
     expect((await site.pod('worker', 'host4')).metadata!.uid).toBe(metadata!.uid);

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
-import { Enrollment } from '../../../src/setup/kubernetes/enrollment.ts';
+import { HostEnrollment } from '../../../src/setup/kubernetes/enrollment.ts';
 import { NodeState } from '../../../src/setup/kubernetes/node-state.ts';
 
 const STORE = { kind: 'rados', namespace: 'kubernetes' };
@@ -31,7 +31,7 @@ function voterOfHostA() {
     join: { members: [state.firstMember('n1', 'peer')] },
   });
   const enroll = async (changes: object, settings: object = {}) =>
-    new Enrollment(optionsOf(changes, settings), { clock: systemClock, version: '0.7.0', log: silentLog }).enroll();
+    new HostEnrollment(optionsOf(changes, settings), { clock: systemClock, version: '0.7.0', log: silentLog }).enroll();
   return { file, enroll };
 }
 

@@ -54,9 +54,7 @@ function addNode(kubernetes: Command, session: CliSession, pods: KubernetesPods)
       stopSocketOption(),
       new Option('--mode <mode>', 'what to do').choices(['run', 'pause', 'check']).default('run'),
     ],
-    examples: [
-      `kubernetes node --host a --address 10.0.0.1 --voters a,b,c --settings '{"store":{"kind":"rados","namespace":"k8s"}}'`,
-    ],
+    examples: ['kubernetes node --host host1 --address 10.0.0.1 --voters host1,host2,host3 --settings "$SETTINGS"'],
     local: true,
     run: ({ options }) => pods.nodePod(options).then(() => null),
   });

@@ -17,7 +17,8 @@ const SCOPE = [
   '--collect',
   '--description=Archipelago volumes of this host',
   '--property=TimeoutStopSec=5min',
-  '--property=After=network.target network-online.target local-fs.target remote-fs.target containerd.service crio.service',
+  '--property=After=network.target network-online.target local-fs.target remote-fs.target',
+  '--property=After=containerd.service crio.service',
   `--property=Before=${KUBELETS.map((name) => `${name}.service`).join(' ')}`,
 ];
 /** Reports SIGTERM, and ends only with its standard input. So it never outlives the pod. */

@@ -59,8 +59,13 @@ export class DevicePod {
     const dependents = async () => (await this.devices.list()).filter(({ driver, kept }) => driver === 'fuse' && kept);
     const volumes = (await dependents()).map(({ name }) => name);
     if (volumes.length > 0) log.warn({ volumes }, 'waiting for the unmount of volumes that would fail: drain the host');
-    while ((await dependents()).length > 0) await pause(clock, POLL_MS);
+    const whenUnused = async () => {
+      while ((await dependents()).length > 0) await pause(clock, POLL_MS);
+    };
+    await whenUnused();
     await this.helpers.close();
+    // A request in flight may have created another device.
+    await whenUnused();
   }
 
   private async warnOfMissingDriver(): Promise<void> {
