@@ -75,7 +75,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'user-mode-linux'])('a host with 
       archipelago volume create pod --size 16M >&2
       ARCHIPELAGO_HELPER_SOCKET=/run/csi.archipelago/helpers.sock archipelago volume map pod >&2
       device=$(sed -n 's/^device //p' $ARCHIPELAGO_MAPPED/*[0-9])
-      systemctl kill --signal=KILL first-pod
+      systemctl kill --signal=KILL first-pod; kill -KILL $(sed -n 's/^keeper //p' $ARCHIPELAGO_MAPPED/*[0-9])
       printf 'without a helper, ' | dd of=$device conv=fsync
       start second-pod 'adopted a device'
       systemctl restart archipelago-front@n1 archipelago@n1

@@ -54,11 +54,9 @@ async function expectVersion(version: string): Promise<void> {
   expect((await site.status()).nodes.map((node) => node.version)).toEqual(Array(4).fill(version));
 }
 
-/** Gives a host an empty disk, and registers it again. */
-async function replaceMachine(index: number, oldName: string, newName: string): Promise<void> {
-  await wipeWorker(site.hosts[index]!, HOST_STATE);
-  await deleteNode(site.hosts[0], oldName);
-  await startKubelet(site.hosts[0], site.hosts[index]!, newName);
+async function deleteWorker(name: string): Promise<void> {
+  await wipeWorker(site.worker, HOST_STATE);
+  await deleteNode(site.hosts[0], name);
 }
 
 requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'helm'])('the Helm chart', () => {
@@ -98,6 +96,34 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
     expect(await site.run('archipelago doctor')).not.toMatch(/\[(modules|keyring)\]/);
     const { level, latestLevel, trash } = await site.status();
     expect({ level, trash }).toEqual({ level: latestLevel, trash: expect.anything() });
+  });
+
+  it('prepares a file system for several readers in the controller', TIMEOUT, async () => {
+    const metadata = { name: 'shared', namespace: 'kube-public' };
+    const claim = {
+      storageClassName: 'archipelago',
+      accessModes: ['ReadOnlyMany'],
+      resources: { requests: { storage: '64Mi' } },
+    };
+    const container = { name: 'reader', image: 'busybox:1.37', volumeMounts: [{ name: 'data', mountPath: '/data' }] };
+    const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'shared' } }];
+    const readers = ['host2', 'host4'];
+    await site.create([
+      { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: claim },
+      ...readers.map((name) => ({
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { ...metadata, name },
+        spec: { nodeName: name, containers: [container], volumes },
+      })),
+    ]);
+    const kubectl = 'kubectl --namespace kube-public';
+    for (const name of readers)
+      expect(await converge(() => site.run(`${kubectl} exec ${name} -- grep ' /data ' /proc/mounts`))).toContain(
+        ' ext4 ro,',
+      );
+    await site.run(`${kubectl} delete pods,persistentvolumeclaims --all`);
+    await converge(async () => expect(await site.run('kubectl get persistentvolumes')).not.toContain('shared'));
   });
 
   it('keeps the pods writing through a refused upgrade, an upgrade and a rollback', TIMEOUT, async () => {
@@ -203,20 +229,26 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
   });
 
   it('lets twenty workers join and leave, some under a used name', TIMEOUT, async () => {
-    const seen = new Set(await expectUsualMembers());
-    const names = Array.from({ length: 19 }, (_, index) => `worker${Math.floor(index / 2) % 7}`).concat('host4');
+    await deleteWorker('host4');
+    const members = await site.expectMembers(VOTERS, []);
+    const seen = new Set(members);
     const seconds: number[] = [];
-    for (const [index, name] of names.entries()) {
-      await replaceMachine(3, names[index - 1] ?? 'host4', name);
+    // A name returns both at once, and after its member was removed.
+    for (const name of Array.from({ length: 20 }, (_, index) => `worker${Math.floor(index / 2) % 7}`)) {
+      await startKubelet(site.hosts[0], site.worker, name);
       const join = async () => {
         const member = (await site.status()).nodes.find((node) => node.lease && !seen.has(node.name));
         expect(member).toMatchObject({ host: name, role: 'learner', mayVote: false });
         seen.add(member!.name);
       };
       seconds.push(await secondsOf(() => converge(join)));
+      await deleteWorker(name);
     }
-    report({ joins: seconds, lastRemoval: await secondsOf(expectUsualMembers) });
-    expect(seen.size).toBe(24);
+    report({ joins: seconds, lastRemoval: await secondsOf(() => site.expectMembers(VOTERS, [])) });
+    expect((await site.status()).nodes.map(({ name }) => name).sort()).toEqual(members);
+    await startKubelet(site.hosts[0], site.worker, 'host4');
+    await expectUsualMembers();
+    await converge(() => site.pod('devices', 'host4'));
     await returnToWorker();
   });
 

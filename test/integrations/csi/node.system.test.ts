@@ -237,6 +237,22 @@ describe('publishing to a pod', () => {
     expect([mounted(), existsSync(at('a'))]).toEqual([[stagingTargetPath, at('b')], false]);
   });
 
+  it('stages the file system again if it is of an earlier open, unless a pod still uses it', async () => {
+    const { stage, publish, unpublish, stagingTargetPath } = await published();
+    const earlierOpen = new ArchipelagoError('in-use', 'the device of an earlier open is mounted');
+    await stage();
+    await publish('old');
+    const [stale] = host.mounts;
+    host.attach.mockRejectedValueOnce(earlierOpen);
+    await fails(publish('new'), status.FAILED_PRECONDITION, 'earlier open');
+    expect(host.mounts[0]).toBe(stale);
+    await unpublish('old');
+    host.attach.mockRejectedValueOnce(earlierOpen);
+    await publish('new');
+    expect(mounted()).toEqual([stagingTargetPath, at('new')]);
+    expect(host.mounts[0]).not.toBe(stale);
+  });
+
   it('binds a device to a file, and removes that file', async () => {
     const { publish, unpublish, device } = await published(block());
     await publish('pods/a');

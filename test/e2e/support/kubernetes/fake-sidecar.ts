@@ -31,6 +31,7 @@ const STORAGE = 'apis/storage.k8s.io/v1';
 const MODES: Readonly<Record<string, number>> = {
   ReadWriteOnce: ACCESS_MODE.singleNodeMultiWriter,
   ReadWriteOncePod: ACCESS_MODE.singleNodeSingleWriter,
+  ReadOnlyMany: ACCESS_MODE.multiNodeReaderOnly,
   ReadWriteMany: ACCESS_MODE.multiNodeMultiWriter,
 };
 
