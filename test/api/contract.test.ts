@@ -19,8 +19,11 @@ it('no TypeScript file outside src/api spells an admin route', () => {
   };
   const files = globSync('**/*.{ts,tsx}', { cwd: SOURCE }).filter(spellsRoute);
   expect(files).toContain('api/volumes/volumes.ts');
-  // The files page calls a route of the object gateway that has the same path as one of the admin API.
-  expect(files.filter((file) => !file.startsWith('api/'))).toEqual(['gateway/files/web/session.ts']);
+  // The object gateway and Kubernetes have routes of the same form.
+  expect(files.filter((file) => !file.startsWith('api/')).sort()).toEqual([
+    'gateway/files/web/session.ts',
+    'integrations/kubernetes/api.ts',
+  ]);
 });
 
 it('the client and the contract load no package, in particular not zod', () => {
