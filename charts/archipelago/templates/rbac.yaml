@@ -13,14 +13,15 @@ roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: archipe
 subjects: [{ kind: ServiceAccount, name: archipelago-{{ $account }}, namespace: {{ quote $.Release.Namespace }} }]
 {{- end }}
 ---
-# A joining host reads its zone, and the addresses of the voters.
+# A joining host reads its zone, and the addresses of the voters. The first voter lists the Nodes' labels before it
+# creates a cluster.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: archipelago-node
   labels: {{- include "archipelago.labels" . | nindent 4 }}
 rules:
-  - { apiGroups: [""], resources: [nodes], verbs: [get] }
+  - { apiGroups: [""], resources: [nodes], verbs: [get, list] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -8,9 +8,8 @@ import type { Output, VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
 import { replacedError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
+import { TOPOLOGY_KEY } from '../kubernetes/topology.ts';
 import { StatusError } from './errors.ts';
-
-export const TOPOLOGY_KEY = 'csi.archipelago/cluster';
 
 /** Returns the topology of a cluster's hosts. Kubernetes schedules pods with its volumes only on those. */
 export function topologyOf({ clusterId }: Pick<Output<'identity'>, 'clusterId'>): { segments: Record<string, string> } {

@@ -63,8 +63,12 @@ export class KubernetesApi {
     return this.request(`/api/v1/nodes/${encodeURIComponent(name)}`, nodeSchema);
   }
 
+  async nodeMetadata(): Promise<KubernetesNode['metadata'][]> {
+    return (await this.list('/api/v1/nodes', z.object({ metadata }), METADATA_ONLY)).map((node) => node.metadata);
+  }
+
   async nodeNames(): Promise<string[]> {
-    return (await this.list('/api/v1/nodes', z.object({ metadata }), METADATA_ONLY)).map((node) => node.metadata.name);
+    return (await this.nodeMetadata()).map(({ name }) => name);
   }
 
   async volumeAttachments(): Promise<VolumeAttachment[]> {

@@ -1,9 +1,9 @@
 /**
  * Gives a host of the Helm chart its member: the existing one, the first of a new cluster, or one that joins.
  *
- * Invariant: a host creates a cluster only if it is the first voter, has no member, finds no cluster in the store, and
- * gets no invitation. Each step can be interrupted. A join that was accepted but not recorded leaves a member that
- * never starts, which the controller removes once the host has another.
+ * Invariant: a host creates a cluster only if it is the first voter, has no member, finds no cluster in the store or in
+ * the labels of the Nodes, and gets no invitation. Each step can be interrupted. A join that was accepted but not
+ * recorded leaves a member that never starts, which the controller removes once the host has another.
  */
 import { randomBytes, randomInt } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
@@ -22,7 +22,7 @@ import { markUnfinished, UNFINISHED_FILE } from '../host/new-cluster.ts';
 import { type JoinEnvironment, requestJoin } from '../local/join-request.ts';
 import { refuseUsed } from '../local/new-node.ts';
 import { type MemberIdentity, NodeState } from './node-state.ts';
-import { refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
+import { refuseLabeledNodes, refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
 
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const FIRST_RETRY_MS = 1_000;
@@ -100,6 +100,7 @@ export class HostEnrollment {
 
   private async createCluster(zone: string | undefined): Promise<NodeConfig> {
     const { state, environment } = this;
+    refuseLabeledNodes(await new KubernetesApi(this.options.credentials).nodeMetadata());
     // The controllers of a new installation have no node yet, and so refuse.
     const invitation = await this.invitation().catch(() => null);
     if (invitation !== null) refuseOtherCluster(null, invitation.cluster);

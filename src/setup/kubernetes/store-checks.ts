@@ -1,5 +1,7 @@
 /** Keeps a member from using another store than that of its cluster. */
 import { ArchipelagoError } from '../../base/index.ts';
+import type { KubernetesNode } from '../../integrations/kubernetes/api.ts';
+import { TOPOLOGY_KEY } from '../../integrations/kubernetes/topology.ts';
 
 export interface StoreLocation {
   readonly kind: string;
@@ -26,5 +28,18 @@ export function refuseOtherCluster(found: string | null, clusterId: string): voi
   const content = found === null ? 'no cluster' : `the cluster ${found}`;
   throw new ArchipelagoError('conflict', `the store has ${content}, but the nodes belong to the cluster ${clusterId}`, {
     hint: "check the chart's `store`, and that this host mounts a shared directory",
+  });
+}
+
+/** An unmounted store looks like that of a new installation. The labels differ, even while no controller responds. */
+export function refuseLabeledNodes(nodes: readonly KubernetesNode['metadata'][]): void {
+  const node = nodes.find(({ labels }) => TOPOLOGY_KEY in labels);
+  if (node === undefined) return;
+  const clusterId = node.labels[TOPOLOGY_KEY];
+  const message = `the store has no cluster, but the Node ${node.name} belongs to the cluster ${clusterId}`;
+  throw new ArchipelagoError('conflict', message, {
+    hint:
+      "check the chart's `store`, and that this host mounts a shared directory; " +
+      `to create a new cluster instead, run \`kubectl label nodes --all ${TOPOLOGY_KEY}-\``,
   });
 }

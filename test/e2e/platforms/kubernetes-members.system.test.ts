@@ -47,8 +47,9 @@ class Pod {
     return waitFor(() => expect(this.output).toContain(text));
   }
 
-  async expectFailure(text: string): Promise<void> {
-    expect({ code: await this.ended, output: this.output }).toEqual({ code: 4, output: expect.stringContaining(text) });
+  async expectFailure(text: string, code = 4): Promise<void> {
+    await this.expectOutput(text);
+    expect(await this.ended).toBe(code);
   }
 }
 
@@ -159,9 +160,12 @@ it('lets workers join, return as new members and leave, and follows them with th
 });
 
 it('creates no second cluster when the state or the store is missing, and restores the first', TIMEOUT, async () => {
-  const { home, node, api, members } = await startSite();
+  const { fake, home, node, api, members } = await startSite();
   const founder = node('voter');
   const [lost] = await members('voter');
+  // kubelet sets this label when the CSI driver registers. This Node is on the second page of the list.
+  const { clusterId } = await api('identity');
+  fake.nodes.get('copy')!.labels = { 'csi.archipelago/cluster': clusterId };
   await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
   await api('createVolume', { body: { name: 'kept', size: 2 ** 20 } });
   expect(await node('voter', { mode: 'check' }).ended).toBe(0);
@@ -170,6 +174,13 @@ it('creates no second cluster when the state or the store is missing, and restor
   const superblock = readFileSync(home('store/superblock'), 'utf8');
 
   rmSync(home('voter'), { recursive: true });
+  const unmounted = () => node('voter', { store: 'empty' });
+  await unmounted().expectFailure(`the store has no cluster, but the Node copy belongs to the cluster ${clusterId}`);
+  fake.forbiddenPath = '/api/v1/nodes';
+  await unmounted().expectFailure('refused: planned 403', 5);
+  fake.forbiddenPath = null;
+  expect(readdirSync(home('empty'))).toEqual([]);
+
   const waiting = node('voter');
   await waiting.expectOutput('archipelago cluster restore');
   await waiting.stop();

@@ -20,6 +20,8 @@ export class FakeKubernetes {
   readonly attachments: object[] = [];
   /** The status of every response, if it is set. */
   failure: number | null = null;
+  /** A path for which the pods have no permission. */
+  forbiddenPath: string | null = null;
   port = 0;
   private readonly reviews = new Map<string, object>();
   private readonly admissionPair = createCertificate([AUDIENCE]);
@@ -31,7 +33,8 @@ export class FakeKubernetes {
       const url = new URL(request.url!, 'https://kubernetes');
       const isKnown = request.headers.authorization === 'Bearer pod';
       const body = isKnown ? fake.respond(url, request.method === 'POST' ? await json(request) : null) : null;
-      const status = fake.failure ?? (body === null ? 404 : 200);
+      const failure = url.pathname === fake.forbiddenPath ? 403 : fake.failure;
+      const status = failure ?? (body === null ? 404 : 200);
       response.writeHead(status).end(JSON.stringify(status === 200 ? body : { message: `planned ${status}` }));
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');

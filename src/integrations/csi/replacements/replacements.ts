@@ -1,5 +1,5 @@
 /** The result of `archipelago kubernetes replacements`. */
-import { TOPOLOGY_KEY } from '../volume-ids.ts';
+import { TOPOLOGY_KEY } from '../../kubernetes/topology.ts';
 import type { Metadata, NodeSelectorTerm } from './resources.ts';
 
 const API_VERSIONS = {
