@@ -1,0 +1,143 @@
+# Creates, renames and removes disks. Proxmox holds its cluster lock during each of these calls.
+#
+# Invariant: one request decides the outcome of each operation. The steps before it change no data, and a repeated call
+# completes the steps after it.
+package PVE::Storage::Custom::Archipelago::Disks;
+
+use v5.36;
+
+use Exporter qw(import);
+use List::Util qw(any first);
+use POSIX qw(ceil);
+use PVE::Storage::Custom::Archipelago::Snapshots qw(
+    find_snapshot follow_rename get_snapshot orphaned_snapshots remove_snapshot snapshots_of take_snapshot
+);
+use PVE::Storage::Custom::Archipelago::Storage qw(is_temporary_disk parse_disk_name);
+
+our @EXPORT_OK = qw(clone_disk create_disk free_names make_base move_disk remove_disk update_labels);
+
+my $SECTOR_BYTES = 512;
+# The snapshot from which the linked clones of a template are made.
+my $BASE_SNAPSHOT = '__base__';
+# Names that no list shows may be taken too: by an unfinished import, or by a client of a renamed volume.
+my $NAME_ATTEMPTS = 8;
+
+# Returns the name of a new disk, which reads as zeros. Sizes are exact, because QEMU mirrors only between equal disks.
+sub create_disk {
+    my ($storage, $vmid, $name, $size_bytes) = @_;
+    my $size = int(ceil($size_bytes / $SECTOR_BYTES)) * $SECTOR_BYTES;
+    return create_numbered($storage, $vmid, 'POST /v1/volumes', { size => $size }) if !defined $name;
+    my $body = new_volume($storage, $name, { size => $size });
+    return $name if $storage->node->request('POST /v1/volumes', body => $body, tolerate => ['exists']);
+    # Proxmox omits the zeros when it fills a new disk, and removes the disk if that fails.
+    die "disk '$name' already exists in storage '$storage->{id}'\n" if !is_blank($storage, $storage->get($name), $size);
+    return $name;
+}
+
+# Returns the name of a clone of the disk, or of its snapshot. The clone does not depend on either.
+sub clone_disk {
+    my ($storage, $volume, $snapname, $vmid) = @_;
+    my $is_base = (parse_disk_name($volume->{disk}))[2];
+    return create_numbered($storage, $vmid, "POST /v1/volumes/id:$volume->{id}/clone", {}) if !$is_base && !$snapname;
+    my $snapshot = $snapname ? get_snapshot($storage, $volume, $snapname) : base_snapshot($storage, $volume);
+    # The disk of a template can have grown since its snapshot.
+    my $body = $snapname ? {} : { size => $storage->fields_of($volume, 'size')->{size} };
+    return create_numbered($storage, $vmid, "POST /v1/snapshots/id:$snapshot->{id}/clone", $body);
+}
+
+# Turns a disk into that of a template, and returns its new name.
+sub make_base {
+    my ($storage, $name) = @_;
+    my $base_name = $name =~ s/\Avm-/base-/r;
+    my $volume = $storage->find($name);
+    # An operator can have turned a template back into a guest, which has changed the disk since.
+    my $outdated = $volume && find_snapshot($storage, $volume, $BASE_SNAPSHOT);
+    remove_snapshot($storage, $outdated) if $outdated;
+    move_disk($storage, $name, undef, $base_name);
+    base_snapshot($storage, $storage->get($base_name));
+    return $base_name;
+}
+
+# Renames a disk to `$new_name`, or else to a free name of the guest. Returns that name.
+sub move_disk {
+    my ($storage, $name, $vmid, $new_name) = @_;
+    if (my $volume = $storage->find($name)) {
+        $new_name //= (free_names($storage, $vmid))[0];
+        die "disk '$new_name' already exists in storage '$storage->{id}'\n" if $storage->find($new_name);
+        my $labels = { $storage->labels_of($new_name)->%*, 'proxmox/renamed-from' => $name };
+        $storage->change($volume, 'labels', $labels);
+        $storage->change($volume, 'rename', { name => $storage->volume_name($new_name) });
+    } else {
+        $new_name = find_moved($storage, $name, $vmid, $new_name) // $storage->get($name);
+    }
+    follow_rename($storage, $storage->get($new_name), $name);
+    return $new_name;
+}
+
+# Removes a disk, and returns the snapshots that the caller must remove. A refusal thus leaves them intact.
+sub remove_disk {
+    my ($storage, $name) = @_;
+    my $volume = $storage->find($name);
+    my @snapshots = $volume ? snapshots_of($storage, $volume) : orphaned_snapshots($storage, $name);
+    $storage->remove($volume, is_temporary_disk($name)) if $volume;
+    warn "keeping the protected snapshot '$_->{name}'\n" for grep { $_->{protected} } @snapshots;
+    return grep { !$_->{protected} } @snapshots;
+}
+
+# Gives an imported or restored volume the labels by which schedules select it, and ends the record of a rename.
+sub update_labels {
+    my ($storage, $volume) = @_;
+    my $labels = { $storage->labels_of($volume->{disk})->%*, 'proxmox/renamed-from' => undef };
+    return if !any { ($labels->{$_} // '') ne ($volume->{labels}{$_} // '') } keys %$labels;
+    $storage->change($volume, 'labels', $labels, tolerate => ['invalid-argument'])
+        // warn "cannot label disk '$volume->{disk}', so schedules may omit it: it has too many labels\n";
+    return;
+}
+
+# Returns the names for the guest's next disks. A template's disk keeps its number.
+sub free_names {
+    my ($storage, $vmid) = @_;
+    my %is_taken = map { ($_->{disk} =~ s/\Abase-/vm-/r) => 1 } $storage->disks($vmid);
+    my @names = grep { !$is_taken{$_} } map { "vm-$vmid-disk-$_" } 0 .. keys(%is_taken) + $NAME_ATTEMPTS;
+    return @names[0 .. $NAME_ATTEMPTS - 1];
+}
+
+sub create_numbered {
+    my ($storage, $vmid, $route, $body) = @_;
+    my @names = free_names($storage, $vmid);
+    my $created = first {
+        my @tolerated = $_ eq $names[-1] ? () : qw(exists in-use);
+        $storage->node->request($route, body => new_volume($storage, $_, $body), tolerate => \@tolerated);
+    } @names;
+    return $created;
+}
+
+sub new_volume {
+    my ($storage, $name, $body) = @_;
+    return { %$body, name => $storage->volume_name($name), labels => $storage->labels_of($name) };
+}
+
+# Returns true if a disk has this size and was never used, as after a creation whose response was lost.
+sub is_blank {
+    my ($storage, $volume, $size) = @_;
+    my @signs_of_use = qw(originId clients children allocatedBytes allocatedBytesOutdated unresponsiveNodes);
+    my $fields = $storage->fields_of($volume, 'size', @signs_of_use);
+    return $fields->{size} == $size && defined $fields->{allocatedBytes} && !any { $fields->{$_} } @signs_of_use;
+}
+
+# Returns the name that an earlier call has given to the disk, or undef.
+sub find_moved {
+    my ($storage, $name, $vmid, $new_name) = @_;
+    my @candidates = defined $new_name ? $storage->find($new_name) // () : $storage->disks($vmid, 'labels');
+    my @moved = grep { ($_->{labels}{'proxmox/renamed-from'} // '') eq $name } @candidates;
+    return @moved == 1 ? $moved[0]{disk} : undef;
+}
+
+# The disk of a template no longer changes, so any later call can take its snapshot.
+sub base_snapshot {
+    my ($storage, $volume) = @_;
+    take_snapshot($storage, $volume, $BASE_SNAPSHOT) if !find_snapshot($storage, $volume, $BASE_SNAPSHOT);
+    return get_snapshot($storage, $volume, $BASE_SNAPSHOT);
+}
+
+1;

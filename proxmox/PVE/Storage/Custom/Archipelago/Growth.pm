@@ -1,0 +1,67 @@
+# Grows a disk, so that the `block_resize` which Proxmox then sends to QEMU succeeds.
+#
+# QEMU cannot grow an NBD disk, but accepts the size that the server has announced. The node closes the connection to a
+# guest export at the first request after a growth, and QEMU learns the new size when it reconnects.
+#
+# Invariant: the volume grows only if the running guest can follow. Otherwise Proxmox would record the old size, and
+# skip a repeated resize because the volume has the new one.
+package PVE::Storage::Custom::Archipelago::Growth;
+
+use v5.36;
+
+use Exporter qw(import);
+use List::Util qw(any);
+use PVE::Storage::Custom::Archipelago::Links qw(await_size is_mapped);
+
+our @EXPORT_OK = qw(grow_disk);
+
+# `$running` is false for a stopped guest, and for every container.
+sub grow_disk {
+    my ($storage, $volume, $size, $running) = @_;
+    my $is_mapped = is_mapped($storage->{id}, $volume->{disk});
+    my $vmid = $running && guest_id($volume, $running);
+    my @block_nodes = $vmid ? reconnecting_nodes($storage, $volume, $vmid) : ();
+    die "cannot grow disk '$volume->{disk}': VM $vmid has attached it in an unknown way; stop the VM first\n"
+        if $vmid && !@block_nodes && !$is_mapped;
+
+    $storage->change($volume, 'resize', { size => int $size });
+    await_size($storage, $volume, $size) if $is_mapped;
+    for my $name (@block_nodes) {
+        my $output = monitor($vmid, 'human-monitor-command', 'command-line' => qq{qemu-io $name "read -q 0 512"});
+        die "disk '$volume->{disk}' has grown, but VM $vmid has not reconnected: $output" if $output =~ /\S/;
+    }
+    return;
+}
+
+# Returns the names of the block nodes that use the disk's guest export. Dies if one uses the disk's name instead.
+sub reconnecting_nodes {
+    my ($storage, $volume, $vmid) = @_;
+    my @nodes = grep { $_->{drv} eq 'nbd' } monitor($vmid, 'query-named-block-nodes')->@*;
+    # QEMU describes a node by a URI, or else in JSON.
+    my $has_export = sub { my ($node, $export) = @_; return scalar($node->{file} =~ m{(?:///|")\Q$export\E[?"]}) };
+    die "cannot grow disk '$volume->{disk}' while VM $vmid runs, because its machine version is below 10.0. Stop the "
+        . "VM first. To avoid that, raise its machine version, or use a storage with archipelago-devices\n"
+        if any { $has_export->($_, $storage->volume_name($volume->{disk})) } @nodes;
+    return map { $_->{'node-name'} } grep { $has_export->($_, $volume->{guestExport}) } @nodes;
+}
+
+# Proxmox passes the process id of QEMU. The guest need not be the one in the disk's name.
+sub guest_id {
+    my ($volume, $pid) = @_;
+    my $command_line = '';
+    if (open my $file, '<', "/proc/$pid/cmdline") {
+        $command_line = join '', <$file>;
+        close $file;
+    }
+    return ($command_line =~ m{\0-pidfile\0[^\0]*/qemu-server/([0-9]+)\.pid\0})[0]
+        // ($volume->{disk} =~ /-([0-9]+)-/)[0];
+}
+
+sub monitor {
+    my ($vmid, $command, %arguments) = @_;
+    # That module loads the storage library, and so this plugin.
+    require PVE::QemuServer::Monitor;
+    return PVE::QemuServer::Monitor::mon_cmd($vmid, $command, %arguments, timeout => 60);
+}
+
+1;
