@@ -53,7 +53,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     ...onHosts('Ceph'),
     'Erasure-coded pools': { notRun: 'this profile needs six hosts; the tests use k=2 and m=1' },
     'Compression on Ceph': { test: 'e2e/rados/compression.long.test.ts' },
-    NFS: { test: 'nfs/network.ts' },
+    NFS: { test: '../chaos/process/uml/nfs.ts' },
     GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
   },
   'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },

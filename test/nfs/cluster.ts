@@ -1,6 +1,6 @@
 /** Three nodes with the default configuration, each on its own NFS client. Node `nN` is on host N. */
 import type { UmlGuest } from '../../chaos/process/uml/guest.ts';
-import { AS_USER, addHost, ENVIRONMENT, MOUNT, onHost, PROJECT, startServer } from './network.ts';
+import { AS_USER, addHost, ENVIRONMENT, MOUNT, onHost, PROJECT, startServer } from '../../chaos/process/uml/nfs.ts';
 
 export const DATA = '/run/test/data';
 export const BLOCKING_CALLS = '/run/test/blocking-calls';

@@ -2,10 +2,10 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { Ending } from '../../chaos/process/ending.ts';
 import { bootUml, type UmlGuest } from '../../chaos/process/uml/guest.ts';
+import { EXPORT, MOUNT, NFS_TOOLS, onHost, stopServer, UID } from '../../chaos/process/uml/nfs.ts';
 import type { Finding } from '../../src/api/host/doctor.ts';
 import { requireTools } from '../support/tools.ts';
 import { BLOCKING_CALLS, DATA, GATEWAY, logOf, NfsCluster, socketOf, uriOf } from './cluster.ts';
-import { EXPORT, MOUNT, NFS_TOOLS, onHost, stopServer, UID } from './network.ts';
 
 const MIB = 2 ** 20;
 /** The ranges of two writers. They share a block. */

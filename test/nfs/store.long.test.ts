@@ -1,9 +1,9 @@
 /** Runs the tests of the `file` store in `guest/` on kernel NFS, inside a guest. */
 import { it } from 'vitest';
 import { bootUml } from '../../chaos/process/uml/guest.ts';
+import { addHost, ENVIRONMENT, GUIDE_OPTIONS, NFS_TOOLS, startServer, UID } from '../../chaos/process/uml/nfs.ts';
 import { atTestEnd } from '../e2e/support/processes.ts';
 import { requireTools } from '../support/tools.ts';
-import { addHost, ENVIRONMENT, GUIDE_OPTIONS, NFS_TOOLS, startServer, UID } from './network.ts';
 
 const NFS_3 = GUIDE_OPTIONS.replace('vers=4.2', 'vers=3,nolock');
 /** The options of the hosts from 1. */

@@ -2,9 +2,9 @@
 import { execSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { it, onTestFinished } from 'vitest';
+import { MOUNT, UID } from '../../../chaos/process/uml/nfs.ts';
 import { openFiles } from '../../blocker/support.ts';
 import { done, expectCode, generationOf, owner, pattern } from '../../contract/store-support.ts';
-import { MOUNT, UID } from '../network.ts';
 
 it.each([true, false])('reports no-space for a new directory, shared: %s', async (sharedDirectory) => {
   const mount = `/proc/${Number(readFileSync('/run/host1'))}/root${MOUNT}`;

@@ -2,6 +2,7 @@
 import { execSync } from 'node:child_process';
 import { closeSync, globSync, openSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { EXPORT, MOUNT, UID } from '../../../chaos/process/uml/nfs.ts';
 import { hex16 } from '../../../src/base/index.ts';
 import { fenceCopyPath, objectPath, volumePath } from '../../../src/blocker/file/layout.ts';
 import { changeProbeFiles, type NodeStore, startCoherenceProbe } from '../../../src/blocker/index.ts';
@@ -17,7 +18,6 @@ import {
   readOf,
   volumeId,
 } from '../../contract/store-support.ts';
-import { EXPORT, MOUNT, UID } from '../network.ts';
 
 const GENERATION = generationOf(1);
 const PAGE = pattern(1, 4096);

@@ -3,10 +3,11 @@
  * name, boot id and mount, so the server sees separate clients with separate caches. The settings come from the guide.
  */
 
-import { blocksOf } from '../../chaos/fixtures/manual.ts';
-import type { UmlGuest } from '../../chaos/process/uml/guest.ts';
-import { ROOT } from '../tiers.ts';
+import { join } from 'node:path';
+import { blocksOf } from '../../fixtures/manual.ts';
+import type { UmlGuest } from './guest.ts';
 
+const ROOT = join(import.meta.dirname, '../../..');
 const BLOCKS = blocksOf('docs/guides/stores.md', 'sh', 'NFS');
 const blockOf = (heading: string) => BLOCKS.find((block) => block.startsWith(`# ${heading}\n`))!.replace(/.*\n/, '');
 
