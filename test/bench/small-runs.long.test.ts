@@ -46,6 +46,8 @@ const RUNS = [
   'net 0.1',
   'objects --only disks --seconds 1 --turns 1',
   'objects --only keys --users 3 --seconds 0.2 --turns 1',
+  'qcow2-snapshots --data 16 --rounds 1 --seconds 0.1',
+  'qcow2-snapshots --nfs --data 8 --rounds 1 --seconds 0.1',
   'rados --only clone',
   'raft --only ours --turns 1 --seconds 1',
   'scale --machines 20 --disks 60 --seconds 1',
@@ -57,7 +59,21 @@ const RUNS = [
   'sync --files 20 --turns 1',
   'versions --only file/flush --turns 1 --seconds 0.2',
 ];
-const TOOLS = [...CEPH_TOOLS, 'chromium', 'fio', 'minio', 'nbdcopy', 'nbdkit', 'qemu-img', 'rclone', 'restic', 'root'];
+const TOOLS = [
+  ...CEPH_TOOLS,
+  'chromium',
+  'fio',
+  'minio',
+  'nbdcopy',
+  'nbdkit',
+  'python3',
+  'qemu-img',
+  'qemu-system-x86_64',
+  'rclone',
+  'restic',
+  'root',
+  'user-mode-linux',
+];
 
 /** On SIGTERM a benchmark stops its daemons. */
 const bench = (...args: string[]) => run('timeout', ['4m', process.execPath, MAIN, ...args]);
