@@ -1,5 +1,5 @@
 /** Opens an import source and unpacks it down to the disk image. */
-import { fstatSync } from 'node:fs';
+import { createReadStream, fstatSync, readFileSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
@@ -106,8 +106,14 @@ async function outerLayer(source: string, clock: Clock): Promise<Layer> {
   // With `import - NAME < image`, standard input is a regular file of known size.
   if (descriptor === 0 && !fstatSync(0).isFile())
     return { what, fileName: null, path: null, source: streamSource(process.stdin) };
-  return fileLayer(what, `/proc/${process.pid}/fd/${descriptor}`, null);
+  const layer = await fileLayer(what, `/proc/${process.pid}/fd/${descriptor}`, null);
+  if (layer.path === null || isAtStart(descriptor)) return layer;
+  // The caller has read a header, which the reopened file would include.
+  await layer.source.close();
+  return { what, fileName: null, path: null, source: streamSource(createReadStream('', { fd: descriptor })) };
 }
+
+const isAtStart = (descriptor: number) => /^pos:\s+0$/m.test(readFileSync(`/proc/self/fdinfo/${descriptor}`, 'latin1'));
 
 async function fileLayer(what: string, path: string, fileName: string | null): Promise<Layer> {
   const source = await fileSource(path, what);

@@ -16,6 +16,10 @@ export function parseSize(text: string, option = '--size'): number {
   return bytes;
 }
 
+export function parseSourceSize(text: string): number {
+  return parseArgument('--source-size', text, quantities.parseSize);
+}
+
 export function parseBlockSize(text: string): number {
   const bytes = parseArgument('--block-size', text, quantities.parseSize);
   refuseProblem(`--block-size '${text}'`, blockSizeProblem(bytes));

@@ -8,7 +8,7 @@ import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { labelOption, parseLabels } from '../options/labels.ts';
-import { blockSizeOption, parseBlockSize, parseSize, sizeField } from '../options/sizes.ts';
+import { blockSizeOption, parseBlockSize, parseSize, parseSourceSize, sizeField } from '../options/sizes.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
 import type { ProgressForm } from '../progress.ts';
@@ -33,6 +33,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
     progress?: 'json';
     blockSize?: string;
     size?: string;
+    sourceSize?: string;
     label?: string[];
     force?: true;
   }>(volume, session, {
@@ -54,6 +55,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
       ),
       blockSizeOption(),
       new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
+      new Option('--source-size <size>', 'fail unless the unpacked source has this size, to detect a truncated pipe'),
       labelOption(),
       forceNameOption(),
       progressOption(),
@@ -78,6 +80,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
         allowBacking: options.allowBacking ?? null,
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
         ...sizeField('size', options.size, parseSize),
+        ...sizeField('sourceSize', options.sourceSize, parseSourceSize),
         labels: parseLabels(options),
         force: options.force,
       };

@@ -28,6 +28,8 @@ export interface ImportRequest extends ImageRequest {
   blockSize?: number;
   /** A volume size larger than the source; the remainder reads as zeros. */
   size?: number;
+  /** The exact length of the source. A pipe whose writer has failed ends like a complete one. */
+  sourceSize?: number;
   labels?: Labels | undefined;
 }
 
@@ -70,6 +72,7 @@ async function importFrom(
       AbortSignal.any([signal, session.lost]),
     );
     signal.throwIfAborted();
+    refuseOtherLength(request, copied);
     await job.report(false);
     // After a cancellation, the name may belong to another volume.
     session.lost.throwIfAborted();
@@ -124,6 +127,7 @@ async function copyInto(
 function sizeOf(source: ImageSource | Disk, request: ImportRequest): number | null {
   if (source.sizeBytes === 0) throw emptySource(request.source);
   if (source.sizeBytes === null) return request.size ?? null;
+  refuseOtherLength(request, source.sizeBytes);
   const needed = padded(source.sizeBytes);
   if (request.size === undefined) return needed;
   if (request.size >= needed) return request.size;
@@ -135,6 +139,14 @@ function sizeOf(source: ImageSource | Disk, request: ImportRequest): number | nu
 
 const padded = (bytes: number) => Math.ceil(bytes / SECTOR_BYTES) * SECTOR_BYTES;
 
+const describeSource = (source: string) => (source === '-' ? 'standard input' : source);
+
 function emptySource(source: string): ArchipelagoError {
-  return new ArchipelagoError('invalid-argument', `${source === '-' ? 'standard input' : source} is empty`);
+  return new ArchipelagoError('invalid-argument', `${describeSource(source)} is empty`);
+}
+
+function refuseOtherLength({ source, sourceSize }: ImportRequest, lengthBytes: number): void {
+  if (sourceSize === undefined || sourceSize === lengthBytes) return;
+  const message = `${describeSource(source)} has ${lengthBytes} bytes, not the expected ${sourceSize}`;
+  throw new ArchipelagoError('invalid-argument', message, { hint: 'no volume was created' });
 }

@@ -1,10 +1,10 @@
 /** Import and export by the real CLI against the real HTTP and NBD servers. */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { createWriteStream, openSync } from 'node:fs';
+import { createWriteStream, openSync, readSync } from 'node:fs';
 import { lstat, mkdir, readdir, readFile, stat, symlink, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { waitFor } from '../../../support/wait.ts';
 import { image, MIB } from '../image.ts';
 import { bytesOf, cli, LAUNCHER, type RunOptions } from '../run.ts';
@@ -80,6 +80,29 @@ describe('volume import', () => {
     expect(await new Promise((resolve) => child.once('close', resolve))).toBe(0);
     expect(node.admin.volumes.get('d')!.size).toBe(3 * MIB + 1024);
     expect(node.admin.calls.some(({ method }) => method === 'resizeVolume')).toBe(false);
+  });
+
+  it('imports a file on standard input from its current position', async () => {
+    const file = openSync(await writeImage('stream', Buffer.concat([Buffer.from('header'), image()])), 'r');
+    readSync(file, Buffer.alloc(6));
+    const child = spawn(process.execPath, [LAUNCHER, 'volume', 'import', '-', 'd', '--socket', node.socketPath], {
+      stdio: [file, 'ignore', 'inherit'],
+    });
+    expect(await new Promise((resolve) => child.once('close', resolve))).toBe(0);
+    expect(node.read('d', image().length).equals(image())).toBe(true);
+  });
+
+  it.each(['-', 'disk.raw'])('refuses %s unless it has the length of --source-size', async (source) => {
+    const input = image();
+    await writeImage('disk.raw', input);
+    const expecting = (bytes: number) =>
+      run(['volume', 'import', source, 'd', '--source-size', String(bytes)], source === '-' ? { input } : {});
+    for (const bytes of [input.length - 1, input.length + 1]) {
+      const { status, stderr } = await expecting(bytes);
+      expect([status, stderr]).toEqual([2, expect.stringContaining(`not the expected ${bytes}`)]);
+      await vi.waitFor(() => expect(names()).toEqual([]));
+    }
+    expect((await expecting(input.length)).status).toBe(0);
   });
 
   it('imports an NBD export', async () => {
