@@ -121,6 +121,7 @@ export const RESERVED_LABELS: Readonly<Record<string, LabelPolicy>> = {
   'ganeti.adopted':       binding(),
   'ganeti.replaced.':     binding(),
   'ganeti.':              binding(),
+  'proxmox/':             binding(),
 };
 
 const ROWS = Object.entries(RESERVED_LABELS).map(([name, rules]) => ({ name, rules, isPrefix: /[./]$/.test(name) }));

@@ -8,6 +8,7 @@ const GUIDES: Claim = { test: 'e2e/manual/guides.system.test.ts' };
 const RECIPES: Claim = { test: 'e2e/manual/recipes.long.test.ts' };
 const KUBERNETES: Claim = { test: 'e2e/platforms/kubernetes-pods.long.test.ts' };
 const CHART: Claim = { test: 'e2e/platforms/kubernetes-chart.long.test.ts' };
+const PROXMOX: Claim = { test: 'e2e/platforms/proxmox.system.test.ts' };
 const NPM_INSTALL: Claim = { notRun: 'the test hosts cannot reach a registry' };
 
 const onHosts = (...sections: readonly string[]): Record<string, Claim> =>
@@ -59,6 +60,12 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/openstack.md': { '*': { test: 'e2e/openstack/cloud/guide.ts' } },
+  'docs/guides/proxmox.md': {
+    'Set up the hosts': { notRun: 'it joins tested steps of two other pages; a test compares its mount with theirs' },
+    'Schedules and backups': PROXMOX,
+    'Restore a disk': PROXMOX,
+    '*': { notRun: 'Debian has no Proxmox; the tests replay the calls of these commands' },
+  },
   'docs/guides/kubernetes.md': {
     'npm ci && npm run package': { notRun: 'it downloads packages and pushes an image; the tests call the same build' },
     'kubectl patch storageprofile': { notRun: 'the tests cannot run KubeVirt' },

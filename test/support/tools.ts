@@ -34,6 +34,7 @@ export const LONG_TOOLS = [
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'python3-libnbd': ['python3', '-c', 'import nbd'],
+  'perl-json': ['perl', '-MJSON', '-e1'],
   'python3-boto3': ['/usr/bin/python3', '-c', 'import boto3'],
   // Ganeti's disk classes, in either location.
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],

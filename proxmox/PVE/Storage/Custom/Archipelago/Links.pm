@@ -25,12 +25,14 @@ our $DIRECTORY = '/run/archipelago-proxmox';
 # A Unix socket's path has at most 107 bytes.
 my $MAX_STORAGE_ID_LENGTH = 64;
 
+# Returns an untainted path.
 sub path_of {
     my ($storeid, $name) = @_;
     my ($checked) = $storeid =~ /\A([A-Za-z][A-Za-z0-9._-]*)\z/;
     die "the storage id '$storeid' is invalid, or longer than $MAX_STORAGE_ID_LENGTH characters\n"
         if !defined $checked || length $checked > $MAX_STORAGE_ID_LENGTH;
-    return "$DIRECTORY/$checked/$name";
+    my ($file) = $name =~ /\A([\w.+=\@:-]*)\z/a or die "'$name' is no valid name of a link\n";
+    return "$DIRECTORY/$checked/$file";
 }
 
 sub socket_of {
@@ -114,7 +116,7 @@ sub set_link {
     my $path = path_of($storeid, $name);
     return if (readlink($path) // '') eq $target;
     make_path(path_of($storeid, ''));
-    my ($temporary) = "$path~$$" =~ /\A(.*)\z/s;
+    my $temporary = "$path~$$";
     unlink $temporary;
     symlink $target, $temporary and rename $temporary, $path or die "cannot create the link $path: $!\n";
     return;

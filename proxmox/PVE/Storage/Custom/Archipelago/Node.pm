@@ -58,8 +58,9 @@ sub request {
     my ($self, $route, %options) = @_;
     my $query = join '&', pairmap { "$a=" . escape($b) } ($options{query} // [])->@*;
     my $body = $options{body} ? $JSON->encode($options{body}) : '';
-    my $head = "$route@{[ $query ? qq{?$query} : '' ]} HTTP/1.0\r\nContent-Type: application/json\r\n";
-    my $response = $self->exchange($head . 'Content-Length: ' . length($body) . "\r\n\r\n$body");
+    my $head = $route . ($query && "?$query") . " HTTP/1.0\r\n";
+    $head .= "Content-Type: application/json\r\nContent-Length: " . length($body) . "\r\n" if $body;
+    my $response = $self->exchange("$head\r\n$body");
 
     my ($status, $text) = $response =~ m{\AHTTP/1\.[01] (\d{3}) .*?\r\n\r\n(.*)\z}s;
     my $decoded = defined $status ? decode($text) : undef;
@@ -87,10 +88,10 @@ sub run_cli {
         $options{output} ? () : (outfunc => sub { $output .= $_[0] }),
         %options,
     );
-    my ($result) = (decode($output) // decode($complaint) // [])->@*;
-    return $result if $status == 0;
-    die describe($result->{error}) if ref $result eq 'HASH' && $result->{error};
-    die "`archipelago @$arguments[0 .. 2]` failed: ", $complaint || "it timed out or was killed\n";
+    return (decode($output) // [])->[0] if $status == 0;
+    my ($failure) = (decode($complaint =~ /(.*)\n\z/ ? $1 : '') // [])->@*;
+    die describe($failure->{error}) if ref $failure eq 'HASH' && $failure->{error};
+    die "`archipelago @$arguments[0 .. 2]` failed: ", $complaint || "it is not installed, or was killed\n";
 }
 
 # Percent-encodes a part of a URL.
