@@ -55,7 +55,10 @@ function addImportCommand(volume: Command, session: CliSession): void {
       ),
       blockSizeOption(),
       new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
-      new Option('--source-size <size>', 'fail unless the unpacked source has this size, to detect a truncated pipe'),
+      new Option(
+        '--source-size <size>',
+        'fail unless the unpacked source has this size, to detect a truncated pipe',
+      ).conflicts('size'),
       labelOption(),
       forceNameOption(),
       progressOption(),

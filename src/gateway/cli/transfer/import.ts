@@ -28,7 +28,7 @@ export interface ImportRequest extends ImageRequest {
   blockSize?: number;
   /** A volume size larger than the source; the remainder reads as zeros. */
   size?: number;
-  /** The exact length of the source. A pipe whose writer has failed ends like a complete one. */
+  /** The exact length of the source. A pipe whose writer has failed ends like a complete one. It excludes `size`. */
   sourceSize?: number;
   labels?: Labels | undefined;
 }
@@ -72,7 +72,7 @@ async function importFrom(
       AbortSignal.any([signal, session.lost]),
     );
     signal.throwIfAborted();
-    refuseOtherLength(request, copied);
+    if (source.sizeBytes === null) refuseOtherLength(request, copied);
     await job.report(false);
     // After a cancellation, the name may belong to another volume.
     session.lost.throwIfAborted();

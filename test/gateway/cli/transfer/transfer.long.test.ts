@@ -83,13 +83,14 @@ describe('volume import', () => {
   });
 
   it('imports a file on standard input from its current position', async () => {
-    const file = openSync(await writeImage('stream', Buffer.concat([Buffer.from('header'), image()])), 'r');
+    const bytes = image();
+    const file = openSync(await writeImage('stream', Buffer.concat([Buffer.from('header'), bytes])), 'r');
     readSync(file, Buffer.alloc(6));
     const child = spawn(process.execPath, [LAUNCHER, 'volume', 'import', '-', 'd', '--socket', node.socketPath], {
       stdio: [file, 'ignore', 'inherit'],
     });
     expect(await new Promise((resolve) => child.once('close', resolve))).toBe(0);
-    expect(node.read('d', image().length).equals(image())).toBe(true);
+    expect(node.read('d', bytes.length).equals(bytes)).toBe(true);
   });
 
   it.each(['-', 'disk.raw'])('refuses %s unless it has the length of --source-size', async (source) => {

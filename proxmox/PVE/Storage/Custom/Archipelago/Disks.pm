@@ -68,7 +68,8 @@ sub move_disk {
         $storage->change($volume, 'labels', $labels);
         $storage->change($volume, 'rename', { name => $storage->volume_name($new_name) });
     } else {
-        $new_name = find_moved($storage, $name, $vmid, $new_name) // $storage->get($name);
+        $new_name = find_moved($storage, $name, $vmid, $new_name)
+            // die "storage '$storage->{id}' has no disk '$name'\n";
     }
     follow_rename($storage, $storage->get($new_name), $name);
     return $new_name;
