@@ -14,7 +14,7 @@ export { requireSyncPrograms } from './file/system/syncfs-command.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';
 export { ObjectNames } from './object-names.ts';
 export { type PoolReport, RadosInspector } from './rados/inspect.ts';
-export { findKeyring } from './rados/keyring.ts';
+export { findKeyring, keyringPaths } from './rados/keyring.ts';
 export { openRadosStore, type RadosStoreOptions } from './rados/store.ts';
 export { ALLOCATION_BYTES, createThenWrite, dataRanges, readEachRange } from './ranges.ts';
 export type { SpaceMeter } from './space-meter.ts';

@@ -8,6 +8,11 @@ const DEFAULT_KEYRINGS =
  * Returns the first existing candidate, or null. `user` has no `client.` prefix. Throws if `confFile` is unreadable.
  */
 export function findKeyring(confFile: string, user: string): string | null {
+  return keyringPaths(confFile, user).find((path) => statSync(path, { throwIfNoEntry: false })?.isFile()) ?? null;
+}
+
+/** Returns the candidates in the order in which librados tries them. */
+export function keyringPaths(confFile: string, user: string): string[] {
   const conf = readFileSync(confFile, 'utf8');
   const settingOf = (key: string) => {
     const bySection = settingsOf(conf, key);
@@ -20,10 +25,10 @@ export function findKeyring(confFile: string, user: string): string | null {
     id: user,
     name: `client.${user}`,
   };
-  const candidates = setting
+  return setting
     .replace(/\$\{?(cluster|type|id|name)\}?/g, (_, name: string) => variables[name]!)
-    .split(/[,;\s]+/);
-  return candidates.find((path) => path !== '' && statSync(path, { throwIfNoEntry: false })?.isFile()) ?? null;
+    .split(/[,;\s]+/)
+    .filter((path) => path !== '');
 }
 
 function settingsOf(conf: string, key: string): Map<string, string> {

@@ -28,6 +28,21 @@ requireTools([...SETUP_TOOLS, ...CEPH_TOOLS])('setting up packaged hosts on Ceph
     for (const host of [first, second])
       await host.run(`umask 077; ${ADMIN} auth get-or-create client.site ${capabilities('r')} >${KEYRING}`);
 
+    // The files of a Proxmox VE host.
+    await first.run(`cd /etc; mkdir pve; mkdir -m 700 pve/priv; touch pve/priv/ceph.client.admin.keyring
+      { cat ceph/ceph.conf; echo '[client]'; echo 'keyring = /etc/pve/priv/$cluster.$name.keyring'; } >ceph/copy.conf
+      install -m 640 -g www-data ceph/copy.conf pve/ceph.conf; ln -s /etc/pve/ceph.conf ceph/link.conf`);
+    expect(await refusal(first, `${init} --ceph-conf /etc/ceph/link.conf`)).toEqual(
+      refused('forbidden', 'a link to /etc/pve/ceph.conf', 'generate-minimal-conf'),
+    );
+    const withCopy = `${init} --ceph-conf /etc/ceph/copy.conf`;
+    expect(await refusal(first, `${withCopy} --ceph-user client.admin`)).toEqual(
+      refused('forbidden', 'cannot read /etc/pve/priv/ceph.client.admin.keyring', 'use a copy'),
+    );
+    expect(await refusal(first, withCopy)).toEqual(
+      refused('not-found', 'at /etc/pve/priv/ceph.client.site.keyring', `keyring = ${KEYRING}`),
+    );
+
     const unreadable = await refusal(first, init);
     expect(unreadable).toEqual(refused('forbidden', `the user archipelago cannot read ${KEYRING}`));
     await first.run(unreadable.hint!);

@@ -1,6 +1,7 @@
 /** Checks connection, pools, capabilities and superblocks of a Ceph store without writing to it. */
+import { existsSync } from 'node:fs';
 import { ArchipelagoError } from '../../../base/index.ts';
-import { findKeyring, RadosInspector } from '../../../blocker/index.ts';
+import { keyringPaths, RadosInspector } from '../../../blocker/index.ts';
 import { systemClock } from '../../../daemon/clock.ts';
 import type { NodeConfig } from '../../../daemon/config.ts';
 
@@ -67,16 +68,25 @@ function connectFailure(error: unknown, store: RadosStore, user: string): unknow
     return new ArchipelagoError(code, message, {
       hint: hint ?? 'create the pools and the Ceph user as docs/getting-started/installing.md describes',
     });
-  const keyring = findKeyring(store.cephConf, user);
-  if (keyring !== null) {
+  const paths = keyringPaths(store.cephConf, user);
+  // A keyring in a closed directory is as unusable as a missing one.
+  const keyring = paths.find((path) => existsSync(path));
+  if (keyring !== undefined) {
     return new ArchipelagoError(code, message, {
       hint:
         `${keyring} must have the key that \`ceph auth get client.${user}\` prints; ` +
         `${capabilitiesHint(store, user)}`,
     });
   }
+  const usual = `/etc/ceph/ceph.client.${user}.keyring`;
+  if (!paths.includes(usual)) {
+    const message = `there is no keyring for client.${user} at ${paths.join(', ')}, which ${store.cephConf} names`;
+    return new ArchipelagoError('not-found', message, {
+      hint: `copy it to ${usual}, and set \`keyring = ${usual}\` in the section [client.${user}] of that file`,
+    });
+  }
   return new ArchipelagoError('not-found', `there is no keyring for client.${user} on this host`, {
-    hint: `copy it to /etc/ceph/ceph.client.${user}.keyring; docs/getting-started/installing.md shows how to get one`,
+    hint: `copy it to ${usual}; docs/getting-started/installing.md shows how to get one`,
   });
 }
 

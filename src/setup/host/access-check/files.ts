@@ -4,10 +4,23 @@ import { join } from 'node:path';
 import { ArchipelagoError, installation, isSystemError } from '../../../base/index.ts';
 import { checkFileStore } from '../../../blocker/index.ts';
 import { canEnter, refuseClosedParent } from '../../../daemon/closed-parent.ts';
+import { resolvedPath } from '../../../daemon/layout.ts';
 import { findUser, SERVICE_USER, type SystemUser } from '../../../daemon/users.ts';
 import { quoted } from '../../../terminal/text.ts';
 
+/** The cluster file system of Proxmox VE has fixed owners and modes, and no ACLs. */
+const PROXMOX_FILES = '/etc/pve/';
+
 export function checkReadable(file: string, user: SystemUser): void {
+  const target = resolvedPath(file);
+  if (user.uid !== 0 && target.startsWith(PROXMOX_FILES)) {
+    const link = target === file ? '' : `, a link to ${target}`;
+    throw new ArchipelagoError('forbidden', `the user ${user.name} cannot read ${file}${link}`, {
+      hint:
+        'Proxmox VE gives no access to /etc/pve, so use a copy outside it. For Ceph, save the output of ' +
+        '`ceph config generate-minimal-conf` for --ceph-conf, and keep the keyring of --ceph-user in /etc/ceph',
+    });
+  }
   refuseClosedParent(file, user);
   try {
     closeSync(openSync(file, 'r'));
