@@ -23,6 +23,7 @@ const OUTSIDE_TEXTS: Exceptions = {
   'integrations/vlmc/arguments.ts': [2, "argparse's errors"],
   'objects/policy/json-errors.ts': [2, "V8's JSON errors"],
   'services/schedules/cron.ts': [1, "the prefix of the cron parser's errors"],
+  'setup/doctor/proxmox-checks.ts': [2, "the warnings of Proxmox's programs, which it only displays"],
 };
 
 /** A released format carries only the text, so its wording is fixed. */

@@ -28,6 +28,7 @@ export type CheckName =
   | 'units'
   | 'ganeti'
   | 'openstack'
+  | 'proxmox'
   | 'modules'
   | 'tools';
 

@@ -18,6 +18,7 @@ import { checkClockSkew, checkFileLimits, checkLogDisk, checkVoterFileLimit } fr
 import { checkNbdPort } from './nbd-checks.ts';
 import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { checkOpenStack } from './openstack-checks.ts';
+import { checkProxmox } from './proxmox-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
 import { checkBackupTargets, checkGroups } from './schedule-checks.ts';
 import { checkSignOn } from './sign-on-checks.ts';
@@ -41,6 +42,7 @@ export async function diagnose(
     attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
     attempt('ganeti', 'The Ganeti installation', () => (around.host ? checkGaneti(environment.clock) : [])),
     attempt('openstack', 'The OpenStack settings', () => (around.host ? checkOpenStack(environment.clock) : [])),
+    attempt('proxmox', 'The Proxmox VE installation', () => (around.host ? checkProxmox(environment.clock) : [])),
     // A node's pod sees no devices. The pod of the device helpers checks the kernel.
     attempt('modules', 'The kernel modules', () => (around.env['KUBERNETES_SERVICE_HOST'] ? [] : checkModules('/'))),
     checkTools(around.env['PATH'] ?? ''),

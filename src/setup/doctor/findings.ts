@@ -2,6 +2,8 @@
 import type { CheckName, Finding } from '../../api/host/doctor.ts';
 import type { ArchipelagoError } from '../../base/index.ts';
 
+const MAX_NAMES = 10;
+
 const ofSeverity =
   (severity: Finding['severity']) =>
   (check: CheckName, finding: string, reason: string, remedy: string): Finding => ({
@@ -34,6 +36,11 @@ export function splitMessage(message: string): [finding: string, consequence: st
 
 export function remedyOf(cause: ArchipelagoError, otherwise: string): string {
   return cause.hint === null ? otherwise : sentence(cause.hint);
+}
+
+export function shortList(names: readonly string[]): string {
+  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
+  return names.slice(0, MAX_NAMES).join(', ') + more;
 }
 
 export function octal(mode: number): string {

@@ -9,10 +9,9 @@ import { loadConfig } from '../../daemon/config.ts';
 import { ALIAS_MARKER, NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import { findProviders, GANETI_PATHS, inspectProvider, readSettings } from '../../integrations/ganeti/install.ts';
 import { quoted } from '../../terminal/text.ts';
-import { error, note, sentence, warning } from './findings.ts';
+import { error, note, sentence, shortList, warning } from './findings.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
-const MAX_NAMES = 10;
 const INTERPRETER = '/usr/bin/python3';
 const NO_DISKS = 'Ganeti cannot create, start or migrate an instance with such a disk on this host.';
 
@@ -132,11 +131,6 @@ function* checkAccess({ cluster, nodegroups = {}, disks }: GanetiConfig, directo
     'Set `-D ext:access=kernelspace` with `gnt-cluster modify` or `gnt-group modify`. Replace a disk that has its ' +
       'own setting with a clone of its snapshot.',
   );
-}
-
-function shortList(names: readonly string[]): string {
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
-  return names.slice(0, MAX_NAMES).join(', ') + more;
 }
 
 export function checkAlias(alias: Pick<NbdAlias, 'state'>, configFile: string): Finding[] {

@@ -1,0 +1,59 @@
+/** Parses the parts of Proxmox VE's storage.cfg and VM configurations that `doctor` needs. */
+
+const DEFAULT_SOCKETS = '/srv/archipelago-data/*/admin.sock';
+/** From this machine version on, Proxmox passes the plugin's options to QEMU, and with them `reconnect-delay`. */
+export const RECONNECTING_MACHINE = 10;
+
+export interface Storage {
+  readonly id: string;
+  /** False if the storage is disabled, or limited to other hosts. */
+  readonly isEnabled: boolean;
+  readonly usesDevices: boolean;
+  /** A glob pattern. */
+  readonly sockets: string;
+}
+
+export interface Guest {
+  /** The storages of the disks that QEMU opens. A template has none, because it never runs. */
+  readonly storages: readonly string[];
+  /** The major machine version, or null for the newest one of the host's QEMU. */
+  readonly machine: number | null;
+}
+
+/** Returns the storages of our type. `hostName` is Proxmox's name for this host. */
+export function parseStorages(text: string, hostName: string): Storage[] {
+  const sections = text.replace(/^[ \t]*#.*\n?/gm, '').matchAll(/^archipelago:[ \t]*(\S+)[ \t]*((?:\n[ \t].*)*)/gm);
+  return Array.from(sections, ([, id, body]) => {
+    const options = settingsOf(body!, /^[ \t]+(\S+)(.*)$/gm);
+    // A flag without a value is on.
+    const isOn = (key: string) => /^(1|on|yes|true|)$/i.test(options.get(key) ?? '0');
+    const isForHost = (options.get('nodes') ?? hostName).split(/[,;\s]+/).includes(hostName);
+    return {
+      id: id!,
+      isEnabled: isForHost && !isOn('disable'),
+      usesDevices: isOn('archipelago-devices'),
+      sockets: options.get('archipelago-socket') ?? DEFAULT_SOCKETS,
+    };
+  });
+}
+
+export function parseGuest(text: string): Guest {
+  // Snapshots and pending changes follow in sections.
+  const settings = settingsOf(text.split(/^\[/m)[0]!, /^(\w+):(.*)$/gm);
+  const storages = [...settings]
+    .filter(([key, value]) => /^(ide|sata|scsi|virtio|efidisk)\d+$/.test(key) && !/\bmedia=cdrom\b/.test(value))
+    .flatMap(([, value]) => /(?:^|,)(?:file=|volume=)?([\w.-]+):/.exec(value)?.[1] ?? []);
+  return { storages: settings.get('template') === '1' ? [] : storages, machine: machineOf(settings) };
+}
+
+function machineOf(settings: ReadonlyMap<string, string>): number | null {
+  const pinned = /-(\d+)\.\d/.exec(settings.get('machine') ?? '')?.[1];
+  if (pinned !== undefined) return Number(pinned);
+  if (!settings.get('ostype')?.startsWith('w')) return null;
+  // Proxmox gives Windows the version of its creation, or 5.1 if that is unknown.
+  return Number(/\bcreation-qemu=(\d+)/.exec(settings.get('meta') ?? '')?.[1] ?? 5);
+}
+
+function settingsOf(text: string, pattern: RegExp): Map<string, string> {
+  return new Map(Array.from(text.matchAll(pattern), ([, key, value]) => [key!, value!.trim()]));
+}
