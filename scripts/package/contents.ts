@@ -30,6 +30,7 @@ const cliOutput = (root: string, ...args: string[]) => run(root, process.execPat
 export function addContents(build: Build): void {
   const binaries = addProgram(build);
   addHostIntegration(build);
+  addProxmox(build);
   addDocumentation(build);
   addControlFiles(build, binaries);
 }
@@ -96,6 +97,15 @@ function addHostIntegration({ root, tree }: Build): void {
   );
 }
 
+/** The maintainer scripts link the plugin into Proxmox VE, and the unit has a condition. Other hosts use neither. */
+export function addProxmox({ root, tree }: Pick<Build, 'root' | 'tree'>): void {
+  for (const file of filesOf(root, 'proxmox/PVE/**')) tree.copy(`usr/share/archipelago/${file}`, join(root, file));
+  tree.copy(`${HOME}/proxmox/wait-for-nodes`, join(root, 'debian/proxmox/wait-for-nodes'), 0o755);
+  const unit = 'archipelago-proxmox.service';
+  tree.copy(`lib/systemd/system/${unit}`, join(root, 'debian/proxmox', unit));
+  tree.link(`lib/systemd/system/archipelago-host.service.wants/${unit}`, `../${unit}`);
+}
+
 function addDocumentation({ root, tree, version, date }: Build): void {
   for (const file of filesOf(root, 'README.md', 'docs/**')) tree.copy(`${DOC}/${file}`, join(root, file));
   tree.copy(`${DOC}/NEWS.gz`, join(root, 'CHANGELOG.md'));
@@ -124,7 +134,14 @@ function addControlFiles({ root, scratch, tree, version, architecture }: Build, 
   );
   tree.write('DEBIAN/control', control);
   tree.write('DEBIAN/md5sums', tree.md5sums);
-  const functions = readFileSync(join(root, 'debian/functions.sh'), 'utf8');
+  addMaintainerScripts({ root, tree });
+}
+
+export function addMaintainerScripts({ root, tree }: Pick<Build, 'root' | 'tree'>): void {
+  tree.copy('DEBIAN/triggers', join(root, 'debian/triggers'));
+  const functions = ['functions.sh', 'proxmox/functions.sh']
+    .map((file) => readFileSync(join(root, 'debian', file), 'utf8'))
+    .join('\n');
   for (const name of ['postinst', 'prerm', 'postrm']) {
     const script = readFileSync(join(root, 'debian', name), 'utf8').replace('#FUNCTIONS#\n', () => functions);
     tree.write(`DEBIAN/${name}`, script, 0o755);
