@@ -176,7 +176,8 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     const admin = cluster().admin('n1');
     let vmid = 100;
     for (const [callOf, expected] of operations) {
-      for (let lost = 1, changes = 1; changes >= lost; lost++) {
+      // The last round loses nothing, and repeats a complete call.
+      for (let lost = 1, changes = 0; changes === lost - 1; lost++) {
         vmid += 2;
         const name = `${host.storage}.vm-${vmid}-disk-0`;
         await admin.request('createVolume', { body: { name, size: 4096 } });
