@@ -169,7 +169,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
       [(disk) => ['volume_snapshot_rollback', disk, 'old'], ['D', 'D@old']],
       [(disk) => ['volume_snapshot_delete', disk, 'old'], ['D']],
       [(disk) => ['volume_resize', disk, MIB, 0], ['D', 'D@old']],
-      [(disk) => ['create_base', disk], ['base-N-disk-0', 'base-N-disk-0@__base__', 'base-N-disk-0@old']],
+      [(disk) => ['create_base', disk], ['base-N-disk-0', 'base-N-disk-0@old']],
       [(disk, vmid) => ['rename_volume', disk, vmid + 1, null], ['vm-M-disk-0', 'vm-M-disk-0@old']],
       [(disk) => ['free_image', disk], []],
     ];
@@ -228,11 +228,12 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     const kept = (await volumesOf(cluster(), host.storage)).filter((name) => name.includes('stale'));
     await qemuIo(cluster().uri(`${host.storage}.${kept[0]}`, 'n1'), 'read -P 1 0 4k');
 
-    // An operator has turned the template back into a guest.
+    // An operator edits a template that has clones.
     const base = await host.call('create_base', disk);
-    await cluster().json('volume', 'rename', `${host.storage}.${base}`, volume);
-    await host.io(disk, 'write -P 2 0 4k');
-    await host.io(await host.call('clone_image', await host.call('create_base', disk), 101), 'read -P 2 0 4k');
+    const earlier = await host.call('clone_image', base, 101);
+    await host.io(base, 'write -P 2 0 4k');
+    await host.io(await host.call('clone_image', base, 102), 'read -P 2 0 4k');
+    await host.io(earlier, 'read -P 0 0 4k');
   });
 
   daemonTest(

@@ -1,5 +1,5 @@
 /** The operations of Proxmox on both data paths. proxmox-safety.system.test.ts has the failures. */
-import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
+import { readFileSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect } from 'vitest';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
@@ -11,6 +11,7 @@ import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { atTestEnd, LAUNCHER, run } from '../support/processes.ts';
 import { ProxmoxHost, trashOf, volumesOf } from '../support/proxmox/host.ts';
+import { eventually } from '../support/wait.ts';
 
 const GUIDE = 'docs/guides/proxmox.md';
 const MIB = 1024 ** 2;
@@ -45,6 +46,39 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     for (const name of ['hourly', 'nightly']) await cluster().json('schedule', 'rm', name);
     for (const each of await host.list()) await host.call('free_image', each);
     expect((await volumesOf(cluster(), 'nas')).filter((name) => !name.includes('@archipelago-backup'))).toEqual([]);
+  });
+
+  daemonTest('unmaps the devices that a migrated guest has left behind, and no others', async () => {
+    const first = await new ProxmoxHost(cluster(), 'n1', 'left', { 'archipelago-devices': 1 }).add();
+    const second = first.peer(cluster(), 'n2');
+    const [left, local, arriving, used] = ['vm-100-a', 'vm-101-a', 'vm-102-a', 'vm-103-a'] as const;
+    for (const [index, disk] of [left, local, arriving, used].entries())
+      await first.activate(await first.allocate(100 + index, 1024, disk));
+    await first.start(101, used);
+    await second.call('volume_snapshot', left, 's');
+    await expect(second.rollBack(left, 's')).rejects.toThrow(/is_possible: .* is in use at the node n1/);
+    await expect(second.call('free_image', left)).rejects.toThrow('is in use at the node n1');
+
+    const lockOf = (disk: string) => join(first.directory, 'links/left', `lock.${disk}`);
+    const age = (...disks: string[]) => disks.map((disk) => utimesSync(lockOf(disk), 1, 1));
+    age(left, local, used);
+    // An unknown list of guests is not an empty one.
+    await first.call('status');
+    expect(await first.mapped()).toHaveLength(4);
+
+    first.guests = { 100: { node: 'there' }, 101: { node: 'here' }, 102: { node: 'there' } };
+    await eventually('the device is unmapped', async () => {
+      // A busy machine can exceed the time of the status.
+      age(left);
+      utimesSync(lockOf(arriving), new Date(), new Date());
+      await first.call('status');
+      return !first.links().includes(left) && statSync(lockOf(used)).mtimeMs > Date.now();
+    });
+    expect((await first.mapped()).map(({ name }) => name)).toEqual(
+      [local, arriving, used].map((disk) => `left.${disk}`),
+    );
+    await second.rollBack(left, 's');
+    await second.call('free_image', left);
   });
 
   describe.each([
@@ -235,7 +269,6 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       expect((await importAs(disk, true)).value).toBe(`${host.storage}:vm-100-disk-2`);
       await host.io('vm-100-disk-2', 'read -P 1 5M 512', 'read -P 0 0 5M');
 
-      // The disk of a template arrives without the snapshot for its clones.
       await importAs('base-300-disk-0', false);
       await host.io(await host.call('clone_image', 'base-300-disk-0', 301, null), 'read -P 1 5M 512');
 

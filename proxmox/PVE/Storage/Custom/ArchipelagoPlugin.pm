@@ -8,11 +8,10 @@ use v5.36;
 use parent 'PVE::Storage::Plugin';
 
 use List::Util qw(min);
-use PVE::Storage::Custom::Archipelago::Disks qw(
-    clone_disk create_disk free_names make_base move_disk remove_disk update_labels
-);
+use PVE::Storage::Custom::Archipelago::Devices qw(map_device mapped_snapshots unmap_abandoned unmap_device);
+use PVE::Storage::Custom::Archipelago::Disks qw(clone_disk create_disk free_names move_disk remove_disk update_labels);
 use PVE::Storage::Custom::Archipelago::Growth qw(grow_disk);
-use PVE::Storage::Custom::Archipelago::Links qw(link_socket map_device mapped_snapshots path_of socket_of unmap_device);
+use PVE::Storage::Custom::Archipelago::Links qw(link_socket path_of socket_of);
 use PVE::Storage::Custom::Archipelago::Node ();
 use PVE::Storage::Custom::Archipelago::Prefix qw(claim_prefix release_prefix verify_prefix);
 use PVE::Storage::Custom::Archipelago::Snapshots qw(
@@ -119,6 +118,7 @@ sub activate_storage {
     return 1;
 }
 
+# Every host calls this each ten seconds.
 sub status {
     my ($class, $storeid, $scfg) = @_;
     my $store = eval {
@@ -129,9 +129,12 @@ sub status {
             if $cluster->{store}{unknown} || !defined $cluster->{store}{availableBytes};
         $cluster->{store};
     };
-    return ($store->{usedBytes} + $store->{availableBytes}, $store->@{qw(availableBytes usedBytes)}, 1) if $store;
-    warn "storage '$storeid' is inactive: $@";
-    return (0, 0, 0, 0);
+    if (!$store) {
+        warn "storage '$storeid' is inactive: $@";
+        return (0, 0, 0, 0);
+    }
+    eval { unmap_abandoned(unverified_storage($storeid, $scfg, 'status')); 1 } or warn $@;
+    return ($store->{usedBytes} + $store->{availableBytes}, $store->@{qw(availableBytes usedBytes)}, 1);
 }
 
 sub get_identity {
@@ -225,14 +228,14 @@ sub create_base {
     my ($class, $storeid, $scfg, $volname) = @_;
     die "disk '$volname' already belongs to a template\n" if ($class->parse_volname($volname))[5];
     my $storage = storage($storeid, $scfg, 'locked');
-    unmap_disk($storeid, name_of($volname), $storage->node);
-    return make_base($storage, name_of($volname));
+    unmap_disk($storage, name_of($volname));
+    return move_disk($storage, name_of($volname), undef, name_of($volname) =~ s/\Avm-/base-/r);
 }
 
 sub rename_volume {
     my ($class, $scfg, $storeid, $volname, $vmid, $new_volname) = @_;
     my $storage = storage($storeid, $scfg, 'locked');
-    unmap_disk($storeid, name_of($volname), $storage->node);
+    unmap_disk($storage, name_of($volname));
     return "$storeid:" . move_disk($storage, name_of($volname), $vmid, $new_volname ? name_of($new_volname) : undef);
 }
 
@@ -240,7 +243,7 @@ sub rename_volume {
 sub free_image {
     my ($class, $storeid, $scfg, $volname) = @_;
     my $storage = storage($storeid, $scfg, 'locked');
-    unmap_disk($storeid, name_of($volname), $storage->node);
+    unmap_disk($storage, name_of($volname));
     my @snapshots = remove_disk($storage, name_of($volname));
     my @remaining = grep {
         $storage->node->seconds_left < $HANDOVER_SECONDS || !eval { remove_snapshot($storage, $_); 1 }
@@ -282,6 +285,7 @@ sub volume_rollback_is_possible {
     get_snapshot($storage, $volume, $snapname);
     die "disk '$volname' is protected; run `archipelago volume unprotect id:$volume->{id}` first\n"
         if $storage->fields_of($volume, 'protected')->{protected};
+    $storage->refuse_other_hosts($volume);
     return 1;
 }
 
@@ -289,7 +293,7 @@ sub volume_snapshot_rollback {
     my ($class, $scfg, $storeid, $volname, $snapname) = @_;
     my $storage = storage($storeid, $scfg, 'other');
     # Proxmox has stopped the guest, but has left its disks active.
-    unmap_device($storeid, name_of($volname), $storage->node);
+    unmap_device($storage, name_of($volname));
     roll_back($storage, volume_of($storage, $volname), $snapname);
     return;
 }
@@ -297,7 +301,7 @@ sub volume_snapshot_rollback {
 sub volume_snapshot_delete {
     my ($class, $scfg, $storeid, $volname, $snapname) = @_;
     my $storage = storage($storeid, $scfg, 'other');
-    unmap_device($storeid, name_of($volname, $snapname), $storage->node);
+    unmap_device($storage, name_of($volname, $snapname));
     my $volume = $storage->find(name_of($volname)) // return;
     remove_snapshot($storage, find_snapshot($storage, $volume, $snapname) // return);
     return;
@@ -318,9 +322,10 @@ sub deactivate_volume {
     my ($class, $storeid, $scfg, $volname, $snapname) = @_;
     $class->unmap_volume($storeid, $scfg, $volname, $snapname);
     return 1 if $snapname;
+    my $storage = unverified_storage($storeid, $scfg, 'other');
     # Proxmox leaves the snapshot of a clone active, and a device on this host would prevent its removal on another.
-    for my $name (mapped_snapshots($storeid, name_of($volname))) {
-        eval { unmap_device($storeid, $name, optional_node($scfg)); 1 } or warn "$name stays mapped: $@";
+    for my $name (mapped_snapshots($storage, name_of($volname))) {
+        eval { unmap_device($storage, $name); 1 } or warn "$name stays mapped: $@";
     }
     return 1;
 }
@@ -334,7 +339,7 @@ sub map_volume {
 # A guest must be able to stop while the node is down, or after another Proxmox cluster has adopted the prefix.
 sub unmap_volume {
     my ($class, $storeid, $scfg, $volname, $snapname) = @_;
-    unmap_device($storeid, name_of($volname, $snapname), optional_node($scfg));
+    unmap_device(unverified_storage($storeid, $scfg, 'other'), name_of($volname, $snapname));
     return 1;
 }
 
@@ -394,11 +399,6 @@ sub unverified_storage {
     return PVE::Storage::Custom::Archipelago::Storage->new($storeid, $scfg, $SECONDS{$kind_of_call});
 }
 
-sub optional_node {
-    my ($scfg) = @_;
-    return scalar eval { PVE::Storage::Custom::Archipelago::Node->new($scfg->{'archipelago-socket'}, $SECONDS{other}) };
-}
-
 # Returns the validated and untainted NAME or NAME@SNAP.
 sub name_of {
     my ($volname, $snapname) = @_;
@@ -413,8 +413,8 @@ sub volume_of {
 }
 
 sub unmap_disk {
-    my ($storeid, $name, $node) = @_;
-    unmap_device($storeid, $_, $node) for $name, mapped_snapshots($storeid, $name);
+    my ($storage, $name) = @_;
+    unmap_device($storage, $_) for $name, mapped_snapshots($storage, $name);
     return;
 }
 

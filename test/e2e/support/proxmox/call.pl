@@ -20,6 +20,7 @@ require PVE::QemuServer::Monitor;
 require PVE::Storage::Custom::ArchipelagoPlugin;
 {
     no warnings 'once';    ## no critic (ProhibitNoWarnings)
+    $PVE::Cluster::GUESTS = $request->{guests};
     $PVE::QemuServer::Monitor::DIRECTORY = "$directory/qemu-server";
     $PVE::Storage::Custom::Archipelago::Links::DIRECTORY = "$directory/links";
     $PVE::Storage::Custom::Archipelago::Prefix::CLUSTER_ID_FILE = "$cluster_directory/archipelago-id";

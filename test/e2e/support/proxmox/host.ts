@@ -42,6 +42,8 @@ export class ProxmoxHost {
   readonly config: StorageConfig;
   readonly clusterDirectory: string;
   api = 15;
+  /** The host of each guest. This one is `here`. */
+  guests: Record<number, { node: string }> | null = null;
 
   constructor(cluster: Cluster, node: string, storage: string, config: StorageConfig = {}, clusterDirectory?: string) {
     this.storage = storage;
@@ -63,9 +65,9 @@ export class ProxmoxHost {
   async try<Value>(method: string, ...rest: unknown[]): Promise<Response<Value>> {
     const order = Object.entries(LEADING_ARGUMENTS).find(([, methods]) => methods.split(' ').includes(method))?.[0];
     const leading = order?.split(',').map((kind) => (kind === 'id' ? this.storage : this.config)) ?? [];
-    const { directory, clusterDirectory, api } = this;
+    const { directory, clusterDirectory, api, guests } = this;
     const request = {
-      ...{ method, directory, clusterDirectory, api, arguments: [...leading, ...rest] },
+      ...{ method, directory, clusterDirectory, api, guests, arguments: [...leading, ...rest] },
       wantsList: LIST_METHODS.includes(method) || (method === 'volume_size_info' && rest.length > 1),
       storages: { [this.storage]: this.config },
       path: `${dirname(LAUNCHER)}:${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin`,
@@ -185,7 +187,7 @@ export class ProxmoxHost {
   }
 
   links(): string[] {
-    return readdirSync(join(this.directory, 'links', this.storage)).filter((name) => name !== 'nbd.sock');
+    return readdirSync(join(this.directory, 'links', this.storage)).filter((name) => !/^(nbd|lock)\./.test(name));
   }
 
   cli(...args: string[]): Promise<string> {

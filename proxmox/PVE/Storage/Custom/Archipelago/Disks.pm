@@ -9,16 +9,12 @@ use v5.36;
 use Exporter qw(import);
 use List::Util qw(any first);
 use POSIX qw(ceil);
-use PVE::Storage::Custom::Archipelago::Snapshots qw(
-    find_snapshot follow_rename get_snapshot orphaned_snapshots remove_snapshot snapshots_of take_snapshot
-);
-use PVE::Storage::Custom::Archipelago::Storage qw(is_temporary_disk parse_disk_name);
+use PVE::Storage::Custom::Archipelago::Snapshots qw(follow_rename get_snapshot orphaned_snapshots snapshots_of);
+use PVE::Storage::Custom::Archipelago::Storage qw(is_temporary_disk);
 
-our @EXPORT_OK = qw(clone_disk create_disk free_names make_base move_disk remove_disk update_labels);
+our @EXPORT_OK = qw(clone_disk create_disk free_names move_disk remove_disk update_labels);
 
 my $SECTOR_BYTES = 512;
-# The snapshot from which the linked clones of a template are made.
-my $BASE_SNAPSHOT = '__base__';
 # Names that no list shows may be taken too: by an unfinished import, or by a client of a renamed volume.
 my $NAME_ATTEMPTS = 8;
 
@@ -34,28 +30,12 @@ sub create_disk {
     return $name;
 }
 
-# Returns the name of a clone of the disk, or of its snapshot. The clone does not depend on either.
+# Returns the name of a clone of the disk, or of its snapshot. The clone does not depend on either. A template has no
+# snapshot for its clones, because operators do edit templates, and the clones would not get that change.
 sub clone_disk {
     my ($storage, $volume, $snapname, $vmid) = @_;
-    my $is_base = (parse_disk_name($volume->{disk}))[2];
-    return create_numbered($storage, $vmid, "POST /v1/volumes/id:$volume->{id}/clone", {}) if !$is_base && !$snapname;
-    my $snapshot = $snapname ? get_snapshot($storage, $volume, $snapname) : base_snapshot($storage, $volume);
-    # The disk of a template can have grown since its snapshot.
-    my $body = $snapname ? {} : { size => $storage->fields_of($volume, 'size')->{size} };
-    return create_numbered($storage, $vmid, "POST /v1/snapshots/id:$snapshot->{id}/clone", $body);
-}
-
-# Turns a disk into that of a template, and returns its new name.
-sub make_base {
-    my ($storage, $name) = @_;
-    my $base_name = $name =~ s/\Avm-/base-/r;
-    my $volume = $storage->find($name);
-    # An operator can have turned a template back into a guest, which has changed the disk since.
-    my $outdated = $volume && find_snapshot($storage, $volume, $BASE_SNAPSHOT);
-    remove_snapshot($storage, $outdated) if $outdated;
-    move_disk($storage, $name, undef, $base_name);
-    base_snapshot($storage, $storage->get($base_name));
-    return $base_name;
+    my ($kind, $source) = $snapname ? ('snapshots', get_snapshot($storage, $volume, $snapname)) : ('volumes', $volume);
+    return create_numbered($storage, $vmid, "POST /v1/$kind/id:$source->{id}/clone", {});
 }
 
 # Renames a disk to `$new_name`, or else to a free name of the guest. Returns that name.
@@ -132,13 +112,6 @@ sub find_moved {
     my @candidates = defined $new_name ? $storage->find($new_name) // () : $storage->disks($vmid, 'labels');
     my @moved = grep { ($_->{labels}{'proxmox/renamed-from'} // '') eq $name } @candidates;
     return @moved == 1 ? $moved[0]{disk} : undef;
-}
-
-# The disk of a template no longer changes, so any later call can take its snapshot.
-sub base_snapshot {
-    my ($storage, $volume) = @_;
-    take_snapshot($storage, $volume, $BASE_SNAPSHOT) if !find_snapshot($storage, $volume, $BASE_SNAPSHOT);
-    return get_snapshot($storage, $volume, $BASE_SNAPSHOT);
 }
 
 1;

@@ -11,14 +11,14 @@ use v5.36;
 
 use Exporter qw(import);
 use List::Util qw(any);
-use PVE::Storage::Custom::Archipelago::Links qw(await_size is_mapped);
+use PVE::Storage::Custom::Archipelago::Devices qw(await_size is_mapped);
 
 our @EXPORT_OK = qw(grow_disk);
 
 # `$running` is false for a stopped guest, and for every container.
 sub grow_disk {
     my ($storage, $volume, $size, $running) = @_;
-    my $is_mapped = is_mapped($storage->{id}, $volume->{disk});
+    my $is_mapped = is_mapped($storage, $volume->{disk});
     my $vmid = $running && guest_id($volume, $running);
     my @block_nodes = $vmid ? reconnecting_nodes($storage, $volume, $vmid) : ();
     die "cannot grow disk '$volume->{disk}': VM $vmid has attached it in an unknown way; stop the VM first\n"

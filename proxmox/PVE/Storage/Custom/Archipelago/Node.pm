@@ -17,7 +17,7 @@ use POSIX qw(ceil);
 use PVE::Tools ();
 use Time::HiRes qw(clock_gettime CLOCK_MONOTONIC);
 
-our @EXPORT_OK = qw(escape run_cli);
+our @EXPORT_OK = qw(escape);
 
 our $DEFAULT_SOCKETS = '/srv/archipelago-data/*/admin.sock';
 
@@ -26,8 +26,8 @@ my $POLL_SECONDS = 0.1;
 
 sub new {
     my ($class, $socket_pattern, $timeout_seconds) = @_;
-    my $self = { socket => find_socket($socket_pattern // $DEFAULT_SOCKETS), timeout_seconds => $timeout_seconds };
-    return bless { %$self, deadline => now() + $timeout_seconds }, $class;
+    my %socket = find_socket($socket_pattern // $DEFAULT_SOCKETS);
+    return bless { %socket, timeout_seconds => $timeout_seconds, deadline => now() + $timeout_seconds }, $class;
 }
 
 # Returns a client whose deadline is at most this far away.
@@ -54,6 +54,7 @@ sub pause {
 #   query     a list of keys and values
 #   body      the JSON body
 #   tolerate  the error codes for which the result is undef, and not an exception
+#   explain   functions by error code, which may die with a better message
 sub request {
     my ($self, $route, %options) = @_;
     my $query = join '&', pairmap { "$a=" . escape($b) } ($options{query} // [])->@*;
@@ -67,22 +68,19 @@ sub request {
     return $decoded->[0] if $decoded && $status =~ /^2/;
     my $error = $decoded && ref $decoded->[0] eq 'HASH' ? $decoded->[0]{error} : undef;
     die "the Archipelago node at $self->{socket} sent an incomplete or invalid response\n" if ref $error ne 'HASH';
-    die describe($error) if !any { $_ eq $error->{code} } ($options{tolerate} // [])->@*;
-    return undef;    ## no critic (ProhibitExplicitReturnUndef): callers use the result in lists
+    my $is_tolerated = any { $_ eq $error->{code} } ($options{tolerate} // [])->@*;
+    return undef if $is_tolerated;    ## no critic (ProhibitExplicitReturnUndef): callers use the result in lists
+    $_->() for $options{explain}{ $error->{code} } // ();
+    die describe($error);
 }
 
 # Runs the command, and returns its JSON result. The options are those of `run_command`.
 sub run {
     my ($self, $arguments, %options) = @_;
-    return run_cli([@$arguments, '--socket', $self->{socket}], timeout => ceil($self->seconds_left) || 1, %options);
-}
-
-# Like `run`, for a command that also works without a node.
-sub run_cli {
-    my ($arguments, %options) = @_;
     my ($output, $complaint) = ('', '');
     my $status = PVE::Tools::run_command(
-        ['archipelago', @$arguments, $options{output} ? () : '--json'],
+        ['archipelago', @$arguments, '--socket', $self->{socket}, $options{output} ? () : '--json'],
+        timeout => ceil($self->seconds_left) || 1,
         noerr => 1,
         errfunc => sub { $complaint .= "$_[0]\n" },
         $options{output} ? () : (outfunc => sub { $output .= $_[0] }),
@@ -105,19 +103,24 @@ sub now {
     return clock_gettime(CLOCK_MONOTONIC);
 }
 
-# Of several nodes, the one with the common NBD socket path serves the guests of the host.
+# Of several nodes, the one with the common NBD socket path serves the guests of the host. Without a node, only requests
+# fail, because an unmap needs none.
 sub find_socket {
     my ($pattern) = @_;
     my @sockets = grep { !-e dirname($_) . '/removed' } bsd_glob($pattern, GLOB_ALPHASORT);
-    die "no Archipelago node runs on this host: there is no $pattern; see `archipelago doctor`\n" if !@sockets;
     my @chosen = @sockets == 1 ? @sockets : grep { -e dirname($_) . '/nbd-alias' } @sockets;
-    die "several Archipelago nodes match $pattern; choose one with the option archipelago-socket\n" if @chosen != 1;
-    return ($chosen[0] =~ /\A(.*)\z/s)[0];
+    return (socket => $chosen[0] =~ /\A(.*)\z/s) if @chosen == 1;
+    my $problem =
+        @sockets
+        ? "several Archipelago nodes match $pattern; choose one with the option archipelago-socket\n"
+        : "no Archipelago node runs on this host: there is no $pattern; see `archipelago doctor`\n";
+    return (socket => '/nonexistent', problem => $problem);
 }
 
 # Sends a request, and reads until the node closes the connection.
 sub exchange {
     my ($self, $request) = @_;
+    die $self->{problem} if $self->{problem};
     # A blocking connect would wait indefinitely for a stalled node whose backlog is full.
     my $socket = IO::Socket::UNIX->new(Type => SOCK_STREAM) // die "cannot create a socket: $!\n";
     $socket->blocking(0);

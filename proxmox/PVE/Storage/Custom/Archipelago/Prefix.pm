@@ -29,7 +29,8 @@ sub verify_prefix {
     my ($storage) = @_;
     my $marker = find_marker($storage) // refuse($storage, 'has no owner in the cluster of this node');
     refuse($storage, describe_owner($marker)) if !is_owner($storage, $marker);
-    die "the Proxmox plugin needs feature level 7; run `archipelago cluster upgrade`\n" if !$marker->{guestExport};
+    die "the Proxmox plugin needs feature level 7; run `archipelago cluster upgrade --finish`\n"
+        if !$marker->{guestExport};
     return $marker;
 }
 

@@ -28,7 +28,7 @@ sub checked_snapname {
     return ($snapname =~ /\A([A-Za-z0-9._+=-]{1,64})\z/)[0] // die "'$snapname' is no valid snapshot name\n";
 }
 
-# Proxmox takes these snapshots for a backup, a migration or a template.
+# Proxmox takes these snapshots for a backup or a migration.
 sub is_temporary {
     my ($snapname) = @_;
     return scalar($snapname =~ /\A(?:vzdump|__.+__)\z/);

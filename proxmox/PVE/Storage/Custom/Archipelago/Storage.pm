@@ -93,8 +93,19 @@ sub change {
 sub remove {
     my ($self, $volume, $is_temporary) = @_;
     my @query = (ifExists => 'true', $is_temporary ? (permanent => 'true') : ());
-    $self->{node}->request("DELETE /v1/volumes/id:$volume->{id}", query => \@query);
+    my $explain = { 'in-use' => sub { $self->refuse_other_hosts($volume) } };
+    $self->{node}->request("DELETE /v1/volumes/id:$volume->{id}", query => \@query, explain => $explain);
     return;
+}
+
+# Dies if a volume or snapshot has a client on another host, which no call on this host can end.
+sub refuse_other_hosts {
+    my ($self, $volume) = @_;
+    my $info = $self->{node}->request("GET /v1/volumes/id:$volume->{id}");
+    my $own_node = $self->{node}->request('GET /v1/node')->{name};
+    my ($client) = grep { $_->{node} ne $own_node } $info->{attached}->@* or return;
+    die "'$info->{name}' is in use at the node $client->{node}, on the host $client->{host}. Stop the guest that "
+        . "uses it there. If only its device has remained, try again in a minute: that host then unmaps it\n";
 }
 
 # Returns the disks of a guest, or all if `$vmid` is undefined. Each has `disk`, `vmid` and these fields.

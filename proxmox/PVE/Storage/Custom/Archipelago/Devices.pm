@@ -1,0 +1,142 @@
+# The host devices of a storage's disks.
+#
+# The path of a disk leads to its device through two links:
+#
+#     vm-100-disk-0  -> id:42
+#     id:42          -> /dev/nbd0
+#
+# Invariant: the first link exists before the device does. An unmap thus finds every device, even after a crash, without
+# a node, or after the volume was renamed or replaced. It starts no program if there is none. Links and device change
+# only under the disk's lock file, whose time is that of the last activation.
+package PVE::Storage::Custom::Archipelago::Devices;
+
+use v5.36;
+
+use Exporter qw(import);
+use Fcntl qw(LOCK_EX LOCK_NB SEEK_END);
+use File::Path qw(make_path);
+use PVE::Cluster ();
+use PVE::INotify ();
+use PVE::Storage::Custom::Archipelago::Links qw(path_of set_link);
+use PVE::Storage::Custom::Archipelago::Storage qw(parse_disk_name);
+
+our @EXPORT_OK = qw(await_size is_mapped map_device mapped_snapshots unmap_abandoned unmap_device);
+
+# How long after its activation an arriving guest may take to open a device.
+my $OPEN_SECONDS = 60;
+# A device that could not be unmapped is in use, as by a guest with another id. Each attempt delays the status.
+my $RETRY_SECONDS = 600;
+
+sub is_mapped {
+    my ($storage, $name) = @_;
+    return defined mapped_id($storage, $name);
+}
+
+# Returns the names of the disk's snapshots that have a device, as NAME@SNAP.
+sub mapped_snapshots {
+    my ($storage, $name) = @_;
+    return grep { index($_, "$name\@") == 0 } mapped_names($storage);
+}
+
+# Returns the device of a volume or snapshot. A saved path may be another volume's by now, so this always asks again.
+sub map_device {
+    my ($storage, $volume) = @_;
+    my ($name, $id) = ($volume->{disk}, "id:$volume->{id}");
+    my $lock = lock_disk($storage, $name);
+    unmap_locked($storage, $name) if (mapped_id($storage, $name) // $id) ne $id;
+    set_link($storage->{id}, $name, $id);
+    my $result = $storage->node->run(['volume', 'map', $id]);
+    my ($device) = ($result->{device} // '') =~ m{\A(/dev/[\w/-]+)\z} or die "`volume map` returned no device\n";
+    set_link($storage->{id}, $id, $device);
+    utime undef, undef, $lock;
+    return $device;
+}
+
+sub unmap_device {
+    my ($storage, $name) = @_;
+    return if !is_mapped($storage, $name);
+    my $lock = lock_disk($storage, $name);
+    unmap_locked($storage, $name);
+    return;
+}
+
+# Unmaps the unused devices of guests that are on another host, or gone. Proxmox leaves a disk active after a full
+# clone, an import or a resize, and does not deactivate it when the stopped guest migrates. Its device would prevent a
+# rollback and a removal on the new host.
+sub unmap_abandoned {
+    my ($storage) = @_;
+    my @names = mapped_names($storage) or return;
+    my $guests = PVE::Cluster::get_vmlist()->{ids} // return;
+    for my $name (@names) {
+        my $guest = $guests->{ (parse_disk_name($name =~ s/\@.*//r))[1] };
+        next if $guest && $guest->{node} eq PVE::INotify::nodename();
+        last if $storage->node->seconds_left < 1;
+        my $lock = try_lock($storage, $name) // next;
+        next if time() - (stat $lock)[9] < $OPEN_SECONDS;
+        my $retry_time = time() + $RETRY_SECONDS - $OPEN_SECONDS;
+        eval { unmap_locked($storage, $name); 1 } or utime $retry_time, $retry_time, $lock;
+    }
+    return;
+}
+
+# The device follows its volume in the background, and Proxmox grows the file system or the guest's disk at once.
+sub await_size {
+    my ($storage, $volume, $size) = @_;
+    my $device = map_device($storage, $volume);
+    while (device_size($device) < $size) {
+        $storage->node->pause or die "disk '$volume->{disk}' has grown, but its device $device has not\n";
+    }
+    return;
+}
+
+sub device_size {
+    my ($device) = @_;
+    open my $file, '<', $device or die "cannot open $device: $!\n";
+    my $size = sysseek($file, 0, SEEK_END) // die "cannot read the size of $device: $!\n";
+    close $file;
+    return $size;
+}
+
+sub unmap_locked {
+    my ($storage, $name) = @_;
+    my $id = mapped_id($storage, $name) // return;
+    $storage->node->run(['volume', 'unmap', $id]);
+    for my $path (map { path_of($storage->{id}, $_) } $id, $name) {
+        unlink $path or $!{ENOENT} or die "cannot remove $path: $!\n";
+    }
+    return;
+}
+
+sub mapped_names {
+    my ($storage) = @_;
+    my $path = path_of($storage->{id}, '');
+    opendir my $directory, $path or return $!{ENOENT} ? () : die "cannot read $path: $!\n";
+    return map { /\A((?:vm|base)-[^~]+)\z/ } readdir $directory;
+}
+
+sub mapped_id {
+    my ($storage, $name) = @_;
+    my $path = path_of($storage->{id}, $name);
+    my $target = readlink($path) // return $!{ENOENT} ? undef : die "cannot read the link $path: $!\n";
+    return ($target =~ /\A(id:[0-9]+)\z/)[0] // die "$path leads to $target, which is no volume\n";
+}
+
+# The lock lasts as long as the returned handle.
+sub lock_disk {
+    my ($storage, $name) = @_;
+    my $lock;
+    until ($lock = try_lock($storage, $name)) {
+        $storage->node->pause or die "another task is still mapping or unmapping '$name'\n";
+    }
+    return $lock;
+}
+
+sub try_lock {
+    my ($storage, $name) = @_;
+    make_path(path_of($storage->{id}, ''));
+    my $path = path_of($storage->{id}, "lock.$name");
+    open my $lock, '>>', $path or die "cannot open $path: $!\n";    ## no critic (RequireBriefOpen): it is the lock
+    return flock($lock, LOCK_EX | LOCK_NB) ? $lock : undef;
+}
+
+1;
