@@ -18,7 +18,7 @@ import {
   withTimeout,
 } from '../../base/index.ts';
 import { error, note, sentence, shortList, unchecked, warning } from './findings.ts';
-import { parseGuest, parseStorages, RECONNECTING_MACHINE, type Storage } from './proxmox-config.ts';
+import { isScannedByLvm, parseGuest, parseStorages, RECONNECTING_MACHINE, type Storage } from './proxmox-config.ts';
 
 const CHECK = 'proxmox';
 const RESPONSE_TIMEOUT_MS = 10_000;
@@ -30,6 +30,7 @@ const MAX_REASON_LENGTH = 500;
 const LIBRARY = 'usr/share/perl5/PVE';
 const PACKAGED_LIBRARY = 'usr/share/archipelago/proxmox/PVE';
 const PLUGIN = 'Storage/Custom/ArchipelagoPlugin.pm';
+const LVM_CONFIG = 'usr/sbin/lvmconfig';
 const WAIT_UNIT = 'archipelago-proxmox.service';
 const GUEST_UNITS = ['pve-guests.service', 'pve-ha-lrm.service'];
 
@@ -104,6 +105,7 @@ async function checkStorages(host: Host, isLoaded: boolean): Promise<Finding[]> 
     attempt('The status of the Proxmox VE storages', () => (isLoaded ? checkStatus(host, storages) : [])),
     attempt("The boot order of Proxmox VE's guests", () => checkOrder(host)),
     attempt("The machine versions of Proxmox VE's guests", () => checkMachines(host, storages)),
+    attempt("LVM's device filter", () => checkLvmFilter(host)),
   ]);
   return groups.flat();
 }
@@ -188,6 +190,21 @@ function checkMachines({ root }: Host, storages: readonly Storage[]): Finding[] 
       `${canReconnect ? 'Raise their machine version, or run' : 'Run'} ${devices}. Then stop and start them.`,
     );
   });
+}
+
+async function checkLvmFilter(host: Host): Promise<Finding[]> {
+  if (!pathExists(join(host.root, LVM_CONFIG))) return [];
+  const { status, stdout, stderr } = await runProgram(host, LVM_CONFIG, '--type=full', 'devices/global_filter');
+  if (status !== 0) throw new ArchipelagoError('io-error', `\`lvmconfig\` failed: ${oneLine(stderr)}`);
+  if (!isScannedByLvm(stdout, '/dev/nbd0')) return [];
+  return [
+    warning(
+      CHECK,
+      "This host's LVM scans the devices of mapped volumes.",
+      'Proxmox finds the volume groups of guests, and its status waits for those devices while the node is down.',
+      'Add "r|/dev/nbd.*|" to global_filter in /etc/lvm/lvm.conf.',
+    ),
+  ];
 }
 
 function oneLine(stderr: string): string {

@@ -1,4 +1,4 @@
-/** Parses the parts of Proxmox VE's storage.cfg and VM configurations that `doctor` needs. */
+/** Parses the parts of Proxmox VE's storage.cfg, VM configurations and LVM filter that `doctor` needs. */
 
 const DEFAULT_SOCKETS = '/srv/archipelago-data/*/admin.sock';
 /** From this machine version on, Proxmox passes the plugin's options to QEMU, and with them `reconnect-delay`. */
@@ -44,6 +44,12 @@ export function parseGuest(text: string): Guest {
     .filter(([key, value]) => /^(ide|sata|scsi|virtio|efidisk)\d+$/.test(key) && !/\bmedia=cdrom\b/.test(value))
     .flatMap(([, value]) => /(?:^|,)(?:file=|volume=)?([\w.-]+):/.exec(value)?.[1] ?? []);
   return { storages: settings.get('template') === '1' ? [] : storages, machine: machineOf(settings) };
+}
+
+/** The first rule that matches decides, such as "r|/dev/zd.*|". A rule can have other delimiters. */
+export function isScannedByLvm(filter: string, device: string): boolean {
+  const rules = Array.from(filter.matchAll(/"([ar])[^"]([^"]*)[^"]"/g));
+  return rules.find(([, , pattern]) => new RegExp(pattern!).test(device))?.[1] !== 'r';
 }
 
 function machineOf(settings: ReadonlyMap<string, string>): number | null {

@@ -204,6 +204,14 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     }
   });
 
+  daemonTest('makes one clone although the owner of its source fails', async () => {
+    const host = await addStorage();
+    const disk = await host.allocate(100, 1024);
+    const node = await interpose(host);
+    node.faultOf = (request) => (request.endsWith('/clone') ? 'time-out' : null);
+    expect([await host.call('clone_image', disk, 101)]).toEqual(await host.list(101));
+  });
+
   daemonTest('never passes off old data as a new disk or snapshot', async () => {
     const host = await addStorage();
     const volume = `${host.storage}.vm-100-disk-0`;
@@ -282,7 +290,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     expect([await host.mapped(), host.links()]).toEqual([[], []]);
   });
 
-  daemonTest('gives up on a stalled node within seconds, and still stops guests', async () => {
+  daemonTest('gives up on a stalled node within seconds, and still unmaps devices', async () => {
     const host = await addStorage({ 'archipelago-devices': 1 });
     const disk = await host.allocate(100, 1024);
     await host.activate(disk);
@@ -301,6 +309,16 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     expect(await host.mapped()).toEqual([]);
   });
 
+  longOnly(daemonTest)('repeats a snapshot whose request has stalled', async () => {
+    const host = await addStorage();
+    const disk = await host.allocate(100, 1024);
+    const node = await interpose(host);
+    const attempts = () => node.requests.filter((request) => request.endsWith('/snapshot')).length;
+    node.faultOf = (request) => (request.endsWith('/snapshot') && attempts() === 1 ? 'stall' : null);
+    await host.call('volume_snapshot', disk, 's');
+    expect([attempts(), await volumesOf(cluster(), host.storage)]).toEqual([2, [disk, `${disk}@s`]]);
+  });
+
   longOnly(daemonTest)('recovers a guest after its host has failed, and is inactive without a quorum', async () => {
     const three = await startCluster();
     const first = await new ProxmoxHost(three, 'n1', 'pve').add();
@@ -314,11 +332,17 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
 
     await eventually('the storage is active', async () => (await second.call<number[]>('status'))[3] === 1);
     await second.io(disk, 'read -P 1 0 4k');
+    await second.call('volume_snapshot', disk, 'recovered');
+    // Proxmox would kill the guest first, and leave it locked.
+    await expect(second.rollBack(disk, 's')).rejects.toThrow(/is_possible: .*unreachable node n1.*volume disconnect/);
+    await three.jsonVia('n2', 'volume', 'disconnect', `pve.${disk}`);
+    await second.rollBack(disk, 's');
+    await second.io(disk, 'read -P 0 0 4k');
     await second.call('free_image', await second.call('clone_image', disk, 101, 's'));
 
     three.signal('n3', 'SIGSTOP');
     atTestEnd(() => three.signal('n3', 'SIGCONT'));
     await eventually('the storage is inactive', async () => (await second.call<number[]>('status'))[3] === 0);
-    expect(await errorOf(second, 'list_images')).toMatch(/did not respond|quorum/);
+    expect(await errorOf(second, 'list_images')).toContain("storage 'pve': its cluster has no quorum");
   });
 });

@@ -119,6 +119,16 @@ it('reports a low feature level instead of the inactive storage, but only with a
   expect(await check()).toEqual([found('error', 'inactive')]);
 });
 
+it.each([
+  ['"r|/dev/zd.*|","r|/dev/rbd.*|"', true],
+  ['"a|.*|","r|/dev/nbd.*|"', true],
+  ['"r|/dev/zd.*|","r|/dev/nbd.*|"', false],
+  ['"a|^/dev/sda|","r/.*/"', false],
+])('reports whether LVM scans host devices with the filter %s', async (rules, isScanned) => {
+  program('sbin/lvmconfig', `echo 'global_filter=[${rules}]'`);
+  expect(await check()).toEqual(isScanned ? [found('warning', 'LVM scans', '', 'global_filter')] : []);
+});
+
 it('reports guests that would not wait for the node', async () => {
   program('bin/systemctl', 'echo pve-guests.service');
   expect(await check()).toEqual([found('warning', 'is not ordered before pve-ha-lrm.service.')]);

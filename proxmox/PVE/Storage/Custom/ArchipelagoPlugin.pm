@@ -122,15 +122,16 @@ sub activate_storage {
 sub status {
     my ($class, $storeid, $scfg) = @_;
     my $store = eval {
-        my $cluster = storage($storeid, $scfg, 'status')->node->request('GET /v1/cluster');
-        die "its cluster has no quorum\n" if !$cluster->{quorum};
-        die "its store is unresponsive\n" if $cluster->{store}{silent};
-        die "the capacity of its store is unknown\n"
+        my $node = storage($storeid, $scfg, 'status')->node;
+        my $cluster = $node->request('GET /v1/cluster');
+        $node->fail('its cluster has no quorum') if !$cluster->{quorum};
+        $node->fail('its store is unresponsive') if $cluster->{store}{silent};
+        $node->fail('the capacity of its store is unknown')
             if $cluster->{store}{unknown} || !defined $cluster->{store}{availableBytes};
         $cluster->{store};
     };
     if (!$store) {
-        warn "storage '$storeid' is inactive: $@";
+        warn $@;
         return (0, 0, 0, 0);
     }
     eval { unmap_abandoned(unverified_storage($storeid, $scfg, 'status')); 1 } or warn $@;

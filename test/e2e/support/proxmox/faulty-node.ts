@@ -5,8 +5,10 @@ import { join } from 'node:path';
 import { atTestEnd } from '../processes.ts';
 import type { ProxmoxHost } from './host.ts';
 
-/** `lose` and `truncate` happen after the node has executed the request. */
-export type Fault = 'refuse' | 'lose' | 'truncate' | 'stall';
+/** `lose`, `truncate` and `time-out` happen after the node has executed the request. */
+export type Fault = 'refuse' | 'lose' | 'truncate' | 'time-out' | 'stall';
+
+const TIMEOUT = 'HTTP/1.1 504 Timeout\r\n\r\n{"error":{"code":"timeout","message":"the owner has failed"}}';
 
 export interface FaultyNode {
   /** The request lines so far. */
@@ -29,7 +31,7 @@ export async function interpose(host: ProxmoxHost): Promise<FaultyNode> {
       upstream.write(request);
       if (fault === null) return void client.pipe(upstream).pipe(client);
       const response = Buffer.concat(await upstream.toArray());
-      client.end(response.subarray(0, fault === 'lose' ? 0 : -2));
+      client.end(fault === 'time-out' ? TIMEOUT : response.subarray(0, fault === 'lose' ? 0 : -2));
     });
   });
   await once(server.listen(path), 'listening');

@@ -87,8 +87,12 @@ sub create_numbered {
     my ($storage, $vmid, $route, $body) = @_;
     my @names = free_names($storage, $vmid);
     my $created = first {
-        my @tolerated = $_ eq $names[-1] ? () : qw(exists in-use);
-        $storage->node->request($route, body => new_volume($storage, $_, $body), tolerate => \@tolerated);
+        $storage->node->request(
+            $route,
+            body => new_volume($storage, $_, $body),
+            retry_query => [ifMissing => 'true'],
+            tolerate => $_ eq $names[-1] ? [] : ['exists', 'in-use'],
+        );
     } @names;
     return $created;
 }

@@ -67,7 +67,15 @@ sub release_prefix {
 
 sub find_marker {
     my ($storage) = @_;
-    return $storage->find($MARKER, $storage->node->within($LOOKUP_SECONDS));
+    my $check = sub { refuse_lost_quorum($storage->node) };
+    return $storage->within($LOOKUP_SECONDS)->find($MARKER, explain => { timeout => $check, unavailable => $check });
+}
+
+sub refuse_lost_quorum {
+    my ($node) = @_;
+    my $cluster = $node->within(1)->request('GET /v1/cluster', tolerate => ['timeout']);
+    $node->fail('its cluster has no quorum', 'see `archipelago health`') if $cluster && !$cluster->{quorum};
+    return;
 }
 
 sub is_owner {

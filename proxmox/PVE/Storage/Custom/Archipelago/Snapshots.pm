@@ -20,6 +20,8 @@ our @EXPORT_OK = qw(
 
 # How long a rollback waits for the node to notice the end of the guest that Proxmox has just killed.
 my $DETACH_SECONDS = 10;
+# A request to a stalled owner can outlast its lease, and the next one reaches its successor.
+my $ATTEMPT_SECONDS = 15;
 my @FIELDS = qw(name id size origin originId protected);
 
 # Returns the untainted name.
@@ -73,11 +75,13 @@ sub get_named_snapshot {
 sub take_snapshot {
     my ($storage, $volume, $snapname) = @_;
     my $body = { name => name_of($storage, $volume, $snapname) };
-    return if $storage->change($volume, 'snapshot', $body, tolerate => ['exists']);
-    my $holder = holder_of($storage, $volume, $snapname);
-    return if $holder->{originId} eq $volume->{id} && is_current($storage, $volume, $holder);
-    set_aside($storage, $volume, $holder);
-    $storage->change($volume, 'snapshot', $body);
+    while (1) {
+        my @tolerated = $storage->node->seconds_left > $ATTEMPT_SECONDS ? qw(exists timeout unavailable) : ();
+        last if $storage->within($ATTEMPT_SECONDS)->change($volume, 'snapshot', $body, tolerate => \@tolerated);
+        my $holder = holder_of($storage, $volume, $snapname);
+        last if $holder && $holder->{originId} eq $volume->{id} && is_current($storage, $volume, $holder);
+        $holder ? set_aside($storage, $volume, $holder) : $storage->node->pause;
+    }
     return;
 }
 
@@ -112,7 +116,7 @@ sub give_name {
     my $body = { name => name_of($storage, $volume, $snapshot->{snapname}) };
     return if $snapshot->{name} eq $body->{name};
     return if $storage->change($snapshot, 'rename', $body, tolerate => ['exists']);
-    set_aside($storage, $volume, holder_of($storage, $volume, $snapshot->{snapname}));
+    set_aside($storage, $volume, $_) for holder_of($storage, $volume, $snapshot->{snapname});
     $storage->change($snapshot, 'rename', $body);
     return;
 }
@@ -132,9 +136,11 @@ sub set_aside {
     return;
 }
 
+# Returns the snapshot that has the name of the disk's snapshot, if any.
 sub holder_of {
     my ($storage, $volume, $snapname) = @_;
-    my $holder = $storage->fields_of($storage->get("$volume->{disk}\@$snapname"), 'kind', @FIELDS);
+    my $found = $storage->find("$volume->{disk}\@$snapname") // return;
+    my $holder = $storage->fields_of($found, 'kind', @FIELDS);
     die "'$holder->{name}' is a volume, so no snapshot can get that name\n" if $holder->{kind} ne 'snapshot';
     return { with_snapname($holder)->%*, originId => $holder->{originId} // '' };
 }

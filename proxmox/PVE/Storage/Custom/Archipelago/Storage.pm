@@ -22,8 +22,15 @@ my $DISK_NAME = qr/(vm|base)-([1-9][0-9]*)-[A-Za-z0-9._+=-]{1,128}/;
 sub new {
     my ($class, $storeid, $scfg, $timeout_seconds) = @_;
     my $prefix = prefix_of($storeid, $scfg);
-    my $node = PVE::Storage::Custom::Archipelago::Node->new($scfg->{'archipelago-socket'}, $timeout_seconds);
+    my ($subject, $sockets) = ("storage '$storeid'", $scfg->{'archipelago-socket'});
+    my $node = PVE::Storage::Custom::Archipelago::Node->new($subject, $sockets, $timeout_seconds);
     return bless { id => $storeid, prefix => $prefix, node => $node }, $class;
+}
+
+# Returns this storage with a deadline that is at most this far away.
+sub within {
+    my ($self, $seconds) = @_;
+    return bless { %$self, node => $self->{node}->within($seconds) }, ref $self;
 }
 
 sub prefix_of {
@@ -65,9 +72,9 @@ sub labels_of {
 
 # Returns the id, labels and exports of a volume or snapshot, or undef. No other node takes part in this request.
 sub find {
-    my ($self, $name, $node) = @_;
+    my ($self, $name, %options) = @_;
     my $escaped = escape($self->volume_name($name));
-    my $volume = ($node // $self->{node})->request("GET /v1/volumes/$escaped/uri", tolerate => ['not-found']);
+    my $volume = $self->{node}->request("GET /v1/volumes/$escaped/uri", tolerate => ['not-found'], %options);
     return $volume && { %$volume, id => untainted_id($volume), disk => $name };
 }
 
@@ -98,10 +105,13 @@ sub remove {
     return;
 }
 
-# Dies if a volume or snapshot has a client on another host, which no call on this host can end.
+# Dies if a volume or snapshot has or may have a client on another host, which no call on this host can end.
 sub refuse_other_hosts {
     my ($self, $volume) = @_;
     my $info = $self->{node}->request("GET /v1/volumes/id:$volume->{id}");
+    die "'$info->{name}' may be in use at the unreachable node $info->{unresponsiveNodes}[0]. If no guest can be using "
+        . "it there, stop the guest here, run `archipelago volume disconnect $info->{name}`, and try again\n"
+        if $info->{unresponsiveNodes};
     my $own_node = $self->{node}->request('GET /v1/node')->{name};
     my ($client) = grep { $_->{node} ne $own_node } $info->{attached}->@* or return;
     die "'$info->{name}' is in use at the node $client->{node}, on the host $client->{host}. Stop the guest that "
