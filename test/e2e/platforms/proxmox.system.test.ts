@@ -1,5 +1,6 @@
 /** The operations of Proxmox on both data paths. proxmox-safety.system.test.ts has the failures. */
 import { readFileSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, describe, expect } from 'vitest';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
@@ -9,7 +10,7 @@ import { requireTools } from '../../support/tools.ts';
 import { ADMIN_PATH, qemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { atTestEnd, LAUNCHER, run } from '../support/processes.ts';
+import { atTestEnd, LAUNCHER, run, runBeside } from '../support/processes.ts';
 import { ProxmoxHost, trashOf, volumesOf } from '../support/proxmox/host.ts';
 import { eventually } from '../support/wait.ts';
 
@@ -54,17 +55,22 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     const [left, local, arriving, used] = ['vm-100-a', 'vm-101-a', 'vm-102-a', 'vm-103-a'] as const;
     for (const [index, disk] of [left, local, arriving, used].entries())
       await first.activate(await first.allocate(100 + index, 1024, disk));
-    await first.start(101, used);
+    // The first is open by another path, and the second is only named, as swtpm names its state during a migration.
+    const file = await open(await first.path(used));
+    atTestEnd(() => file.close());
+    const awaited = await first.allocate(102, 1024, 'vm-102-tpm');
+    const state = `backend-uri=file://${await first.call('map_volume', awaited)},mode=0600`;
+    void runBeside(process.execPath, ['-e', 'setInterval(() => {}, 1e6)', state]).catch(() => undefined);
     await second.call('volume_snapshot', left, 's');
     await expect(second.rollBack(left, 's')).rejects.toThrow(/is_possible: .* is in use at the node n1/);
     await expect(second.call('free_image', left)).rejects.toThrow('is in use at the node n1');
 
     const lockOf = (disk: string) => join(first.directory, 'links/left', `lock.${disk}`);
     const age = (...disks: string[]) => disks.map((disk) => utimesSync(lockOf(disk), 1, 1));
-    age(left, local, used);
+    age(left, local, used, awaited);
     // An unknown list of guests is not an empty one.
     await first.call('status');
-    expect(await first.mapped()).toHaveLength(4);
+    expect(await first.mapped()).toHaveLength(5);
 
     first.guests = { 100: { node: 'there' }, 101: { node: 'here' }, 102: { node: 'there' } };
     await eventually('the device is unmapped', async () => {
@@ -75,8 +81,10 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       return !first.links().includes(left) && statSync(lockOf(used)).mtimeMs > Date.now();
     });
     expect((await first.mapped()).map(({ name }) => name)).toEqual(
-      [local, arriving, used].map((disk) => `left.${disk}`),
+      [local, arriving, used, awaited].map((disk) => `left.${disk}`),
     );
+    await first.call('status');
+    expect(first.links()).toContain(awaited);
     await second.rollBack(left, 's');
     await second.call('free_image', left);
   });

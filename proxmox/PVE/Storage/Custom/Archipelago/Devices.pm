@@ -15,14 +15,15 @@ use v5.36;
 use Exporter qw(import);
 use Fcntl qw(LOCK_EX LOCK_NB SEEK_END);
 use File::Path qw(make_path);
+use List::Util qw(any);
 use PVE::Cluster ();
 use PVE::INotify ();
 use PVE::Storage::Custom::Archipelago::Links qw(path_of set_link);
 use PVE::Storage::Custom::Archipelago::Storage qw(parse_disk_name);
 
-our @EXPORT_OK = qw(await_size is_mapped map_device mapped_snapshots unmap_abandoned unmap_device);
+our @EXPORT_OK = qw(await_size command_line_of is_mapped map_device mapped_snapshots unmap_abandoned unmap_device);
 
-# How long after its activation an arriving guest may take to open a device.
+# How long after a disk's activation Proxmox may take to start the program that uses it.
 my $OPEN_SECONDS = 60;
 # A device that could not be unmapped is in use, as by a guest with another id. Each attempt delays the status.
 my $RETRY_SECONDS = 600;
@@ -38,7 +39,8 @@ sub mapped_snapshots {
     return grep { index($_, "$name\@") == 0 } mapped_names($storage);
 }
 
-# Returns the device of a volume or snapshot. A saved path may be another volume's by now, so this always asks again.
+# Maps a volume or snapshot, and returns its link. The kernel reuses the numbers of devices, so a program that opens the
+# device's own path late could get the disk of another guest. For the same reason, this never trusts an existing link.
 sub map_device {
     my ($storage, $volume) = @_;
     my ($name, $id) = ($volume->{disk}, "id:$volume->{id}");
@@ -49,7 +51,7 @@ sub map_device {
     my ($device) = ($result->{device} // '') =~ m{\A(/dev/[\w/-]+)\z} or die "`volume map` returned no device\n";
     set_link($storage->{id}, $id, $device);
     utime undef, undef, $lock;
-    return $device;
+    return path_of($storage->{id}, $name);
 }
 
 sub unmap_device {
@@ -72,7 +74,7 @@ sub unmap_abandoned {
         next if $guest && $guest->{node} eq PVE::INotify::nodename();
         last if $storage->node->seconds_left < 1;
         my $lock = try_lock($storage, $name) // next;
-        next if time() - (stat $lock)[9] < $OPEN_SECONDS;
+        next if time() - (stat $lock)[9] < $OPEN_SECONDS || is_named_by_process($storage, $name);
         my $retry_time = time() + $RETRY_SECONDS - $OPEN_SECONDS;
         eval { unmap_locked($storage, $name); 1 } or utime $retry_time, $retry_time, $lock;
     }
@@ -95,6 +97,23 @@ sub device_size {
     my $size = sysseek($file, 0, SEEK_END) // die "cannot read the size of $device: $!\n";
     close $file;
     return $size;
+}
+
+# An unused device may be awaited: during a migration, the target's swtpm opens its state only at the end.
+sub is_named_by_process {
+    my ($storage, $name) = @_;
+    my $path = path_of($storage->{id}, $name);
+    opendir my $processes, '/proc' or die "cannot read /proc: $!\n";
+    return any { command_line_of($_) =~ /\Q$path\E(?![\w.+=\@-])/ } grep { /\A[0-9]+\z/ } readdir $processes;
+}
+
+# Returns the arguments of a process, each ended by a null byte. A process that has exited has none.
+sub command_line_of {
+    my ($pid) = @_;
+    open my $file, '<', "/proc/$pid/cmdline" or return -e "/proc/$pid" ? die "cannot read /proc: $!\n" : '';
+    my $command_line = join '', <$file>;
+    close $file;
+    return $command_line;
 }
 
 sub unmap_locked {

@@ -11,7 +11,7 @@ use v5.36;
 
 use Exporter qw(import);
 use List::Util qw(any);
-use PVE::Storage::Custom::Archipelago::Devices qw(await_size is_mapped);
+use PVE::Storage::Custom::Archipelago::Devices qw(await_size command_line_of is_mapped);
 
 our @EXPORT_OK = qw(grow_disk);
 
@@ -48,12 +48,7 @@ sub reconnecting_nodes {
 # Proxmox passes the process id of QEMU. The guest need not be the one in the disk's name.
 sub guest_id {
     my ($volume, $pid) = @_;
-    my $command_line = '';
-    if (open my $file, '<', "/proc/$pid/cmdline") {
-        $command_line = join '', <$file>;
-        close $file;
-    }
-    return ($command_line =~ m{\0-pidfile\0[^\0]*/qemu-server/([0-9]+)\.pid\0})[0]
+    return (command_line_of($pid) =~ m{\0-pidfile\0[^\0]*/qemu-server/([0-9]+)\.pid\0})[0]
         // ($volume->{disk} =~ /-([0-9]+)-/)[0];
 }
 
