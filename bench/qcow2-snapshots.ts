@@ -138,7 +138,7 @@ class Comparison {
       await time('rollback', () => disk.rollBack(previous));
       await time('clone of a snapshot', () => disk.cloneSnapshot(previous));
       await disk.removeClone();
-      await time('linked clone of a template', () => disk.cloneTemplate(previous));
+      await time('linked clone of a template', () => disk.cloneTemplate());
       await disk.removeClone();
       await time('start and first read after the rollback', async () => {
         await disk.start();

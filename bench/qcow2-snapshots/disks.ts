@@ -39,8 +39,7 @@ export abstract class GuestDisk {
   /** QEMU must be stopped for this and for the clones. */
   abstract rollBack(name: string): Promise<unknown>;
   abstract cloneSnapshot(name: string): Promise<unknown>;
-  /** `name` is a snapshot with the content of the disk. */
-  abstract cloneTemplate(name: string): Promise<unknown>;
+  abstract cloneTemplate(): Promise<unknown>;
   abstract removeClone(): Promise<unknown>;
   protected abstract blockdev(): string;
 
@@ -154,8 +153,8 @@ export class VolumeDisk extends GuestDisk {
     return this.admin.call('POST', `/v1/snapshots/${name}/clone`, { name: CLONE });
   }
 
-  cloneTemplate(name: string) {
-    return this.cloneSnapshot(name);
+  cloneTemplate() {
+    return this.admin.call('POST', volumePath(VOLUME, 'clone'), { name: CLONE });
   }
 
   removeClone() {

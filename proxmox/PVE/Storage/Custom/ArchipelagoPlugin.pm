@@ -143,10 +143,11 @@ sub get_identity {
     return verify_prefix(unverified_storage($storeid, $scfg, 'status'))->{clusterId};
 }
 
+# Proxmox calls this under its lock before it removes the disk of a template.
 sub list_images {
     my ($class, $storeid, $scfg, $vmid, $vollist) = @_;
     my %is_wanted = map { $_ => 1 } ($vollist // [])->@*;
-    my @disks = storage($storeid, $scfg, 'other')->disks($vollist ? undef : $vmid, qw(size createdAt));
+    my @disks = storage($storeid, $scfg, 'locked')->disks($vollist ? undef : $vmid, qw(size createdAt));
     my @images = map {
         +{
             volid => "$storeid:$_->{disk}",
