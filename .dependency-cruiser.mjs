@@ -8,6 +8,7 @@ const below = (layer) => STORAGE.slice(0, STORAGE.indexOf(layer));
 const COMPONENTS = {
   base: [],
   terminal: ['base'],
+  crypto: ['base'],
   raft: ['base'],
   net: ['base'],
   rpc: ['base', 'net'],
@@ -20,7 +21,7 @@ const COMPONENTS = {
   nbd: ['base'],
   sockets: ['base', 'api'],
   images: ['base', 'terminal', 'nbd'],
-  backup: ['base', 'api', 'nbd', 'sockets', 'rpc', 'objects'],
+  backup: ['base', 'crypto', 'api', 'nbd', 'sockets', 'rpc', 'objects'],
   integrations: ['base', 'terminal', 'api', 'nbd', 'sockets'],
   'object-client': ['base'],
   'gateway/nbd': ['base', 'volume', 'nbd', 'sockets'],
@@ -31,11 +32,11 @@ const COMPONENTS = {
   'gateway/s3': ['base', 'objects', 'gateway/object-http'],
   'gateway/swift': ['base', 'objects', 'gateway/object-http'],
   'gateway/files': ['base', 'api', 'objects', 'sockets', 'object-client', 'gateway/(web|object-http|swift)'],
-  'gateway/cli': [...CLIENTS, 'base', 'terminal', 'api', 'nbd', 'gateway/nbd', 'gateway/dashboard'],
+  'gateway/cli': [...CLIENTS, 'base', 'crypto', 'terminal', 'api', 'nbd', 'gateway/nbd', 'gateway/dashboard'],
 };
 
 /** The components that every layer of a node may import. */
-const FOUNDATION = [...STORAGE, 'rpc', 'terminal', 'api', 'nbd', 'sockets'];
+const FOUNDATION = [...STORAGE, 'crypto', 'rpc', 'terminal', 'api', 'nbd', 'sockets'];
 const NODE_LAYERS = {
   daemon: [...FOUNDATION, 'integrations', 'gateway/nbd'],
   cluster: [...FOUNDATION, 'daemon', 'gateway/object-http'],

@@ -1,12 +1,5 @@
 /** Chunks pass through several large buffers. Left to V8, they cause a full garbage collection every 30 MiB. */
-
-/** Smaller buffers may be slices of Node's pool. */
-const MIN_FREED_BYTES = Buffer.poolSize + 1;
-
-/** Frees the memory behind a buffer that the caller owns. No pending I/O may refer to it. */
-export function freeBuffer({ buffer }: Uint8Array): void {
-  if (buffer.byteLength >= MIN_FREED_BYTES) (buffer as ArrayBuffer).transfer(0);
-}
+import { freeBuffer } from '../base/index.ts';
 
 /** glibc raises its mmap threshold to the size of a freed block, if that is below 32 MiB. */
 const MAX_MMAP_THRESHOLD_BYTES = 31 * 1024 ** 2;

@@ -3,8 +3,8 @@
 import type { InitializedTarget, KeyChange } from '../api/backups/targets.ts';
 import type { AdminClient } from '../api/client/client.ts';
 import { plural } from '../base/index.ts';
+import { readKeyFile, weakKeyWarnings } from '../crypto/key-file.ts';
 import type { TargetContext } from './context.ts';
-import { readKeyFile, weakKeyWarnings } from './crypto/key-file.ts';
 import { noncurrentVersionWarnings } from './noncurrent-versions.ts';
 import { ownStoreWarnings } from './own-store.ts';
 

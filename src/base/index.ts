@@ -29,6 +29,7 @@ export { FairTurns } from './fair-turns.ts';
 export { type FeatureCheck, featureCheck } from './feature-check.ts';
 export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
+export { freeBuffer } from './free-buffer.ts';
 export { countGarbage } from './garbage.ts';
 export {
   frontUnitOf,

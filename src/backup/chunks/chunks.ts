@@ -7,8 +7,7 @@
  */
 import { promisify } from 'node:util';
 import { constants, zstdCompress, zstdCompressSync, zstdDecompress } from 'node:zlib';
-import { MAX_BLOCK_BYTES } from '../../base/index.ts';
-import { freeBuffer } from '../buffers.ts';
+import { freeBuffer, MAX_BLOCK_BYTES } from '../../base/index.ts';
 import { ArchivedError, hasCode } from '../target/errors.ts';
 import { CHUNKS, randomId } from '../target/format.ts';
 import type { Target } from '../target/target.ts';

@@ -2,8 +2,7 @@
 
 import type { BackupView, CreatedBackup } from '../../api/backups/views.ts';
 import { damageOfCopy, NO_DAMAGE, readDamage, uncheckedWarning } from '../../api/client/snapshot-damage.ts';
-import { ArchipelagoError, temporaryKindOf, volumeIdIn } from '../../base/index.ts';
-import { freeBuffer } from '../buffers.ts';
+import { ArchipelagoError, freeBuffer, temporaryKindOf, volumeIdIn } from '../../base/index.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import { areProtective } from '../chunks/completeness.ts';
 import type { ClusterContext } from '../context.ts';

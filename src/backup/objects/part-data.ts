@@ -1,8 +1,7 @@
 /** Gives each piece of one part a location in the target: an inherited one, or that of newly sent data. */
 
-import { batchesOf, forEachBounded } from '../../base/index.ts';
+import { batchesOf, forEachBounded, freeBuffer } from '../../base/index.ts';
 import type { PieceSource, ScannedRow } from '../../objects/index.ts';
-import { freeBuffer } from '../buffers.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from '../context.ts';
 import type { ChunkSink } from '../create/writer.ts';
 import { MAX_PACKED_BYTES, planPacks } from './packing.ts';

@@ -4,9 +4,8 @@
  */
 
 import { z } from 'zod';
-import { ArchipelagoError, assert, crc32, forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, assert, crc32, forEachBounded, freeBuffer } from '../../base/index.ts';
 import type { ObjectKey } from '../../objects/index.ts';
-import { freeBuffer } from '../buffers.ts';
 import type { ChunkReader } from '../chunks/reader.ts';
 import { PARALLEL_REQUESTS, type TargetContext } from '../context.ts';
 import type { ChunkSink } from '../create/writer.ts';

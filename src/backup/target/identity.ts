@@ -1,7 +1,7 @@
 /** The id and the master key of an open target. Once the id is known, no change of the location can alter either. */
 import { ArchipelagoError, SerialQueue } from '../../base/index.ts';
-import { weakKeyWarnings } from '../crypto/key-file.ts';
-import { MasterKey } from '../crypto/master-key.ts';
+import { weakKeyWarnings } from '../../crypto/key-file.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 import { hasCode, notATarget } from './errors.ts';
 import { DIRECTORIES, randomId } from './format.ts';
 import {

@@ -1,7 +1,7 @@
 /** Determines which target a location holds, and unlocks it. Nothing in the location is trusted. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { looksEncrypted, prefixSize } from '../crypto/cipher.ts';
-import { MasterKey } from '../crypto/master-key.ts';
+import { looksEncrypted, prefixSize } from '../../crypto/cipher.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 import { KeyError } from './errors.ts';
 import { CHUNKS, listNames, MANIFESTS, sha256 } from './format.ts';
 import { isAuthentic, type KeySlot, openSlot, readSlots, SLOT_DIRECTORIES, SLOT_MACS } from './key-slots.ts';

@@ -3,7 +3,7 @@
  * copy in each of two directories. Its MAC is a separate file, which version 0.5.0 neither writes nor removes.
  */
 import { ArchipelagoError } from '../../base/index.ts';
-import { MasterKey } from '../crypto/master-key.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 import { hasCode } from './errors.ts';
 import { listNames, sha256 } from './format.ts';
 import type { Transport } from './transport.ts';

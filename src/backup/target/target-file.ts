@@ -1,6 +1,6 @@
 /** The file that identifies a target. It never changes, and holds no key. */
 import { ArchipelagoError, EMPTY } from '../../base/index.ts';
-import { CIPHER } from '../crypto/cipher.ts';
+import { CIPHER } from '../../crypto/cipher.ts';
 import { FORMAT_VERSION, INCOMPLETE, listNames, parseVersioned } from './format.ts';
 import type { Transport } from './transport.ts';
 

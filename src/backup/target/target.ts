@@ -1,9 +1,9 @@
 /** A backup target as the engine uses it: the plaintext of its files, and the names of its chunks. */
 import type { TargetAccess } from '../../api/backups/backups.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { hashChunk } from '../crypto/chunk-hash.ts';
-import { encryptedSize, prefixSize } from '../crypto/cipher.ts';
-import { readKeyFile } from '../crypto/key-file.ts';
+import { hashChunk } from '../../crypto/chunk-hash.ts';
+import { encryptedSize, prefixSize } from '../../crypto/cipher.ts';
+import { readKeyFile } from '../../crypto/key-file.ts';
 import { KeyError } from './errors.ts';
 import { TargetIdentity } from './identity.ts';
 import type { TargetKeys } from './inspect.ts';

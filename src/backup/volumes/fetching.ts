@@ -1,7 +1,6 @@
 /** Fetches the data of a backup that a volume lacks. */
 import type { LostRange } from '../../api/backups/restore-views.ts';
-import { ArchipelagoError, forEachBounded, Semaphore } from '../../base/index.ts';
-import { freeBuffer } from '../buffers.ts';
+import { ArchipelagoError, forEachBounded, freeBuffer, Semaphore } from '../../base/index.ts';
 import { ChunkCache } from '../chunks/cache.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import type { TargetContext } from '../context.ts';

@@ -4,10 +4,10 @@
  */
 
 import { join } from 'node:path';
-import { MasterKey } from '../../backup/crypto/master-key.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
 import type { PinnedDirectory } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 import { Keyring } from './keyring.ts';
 import type { TargetReference } from './methods.ts';
 

@@ -3,8 +3,6 @@
 import { mkdirSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { readKeyFile } from '../../backup/crypto/key-file.ts';
-import { MasterKey } from '../../backup/crypto/master-key.ts';
 import {
   ArchipelagoError,
   isSystemError,
@@ -12,6 +10,8 @@ import {
   syncDirectory,
   writeAtomically,
 } from '../../base/index.ts';
+import { readKeyFile } from '../../crypto/key-file.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 
 export class Keyring {
   readonly directory: string;

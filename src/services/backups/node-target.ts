@@ -1,7 +1,6 @@
 /** Opens and prepares a target in a job process, with the keys of its node. */
 import { AdminClient } from '../../api/client/client.ts';
 import type { ClusterContext } from '../../backup/context.ts';
-import { parseKey } from '../../backup/crypto/key-file.ts';
 import { prepareForBackup } from '../../backup/identity.ts';
 import { noncurrentVersionWarnings } from '../../backup/noncurrent-versions.ts';
 import { ownStoreWarnings } from '../../backup/own-store.ts';
@@ -10,6 +9,7 @@ import { INCOMPLETE, randomId } from '../../backup/target/format.ts';
 import { type Target, withTarget } from '../../backup/target/target.ts';
 import type { TransportOptions } from '../../backup/target/transport.ts';
 import { ArchipelagoError } from '../../base/index.ts';
+import { parseKey } from '../../crypto/key-file.ts';
 import { Keyring } from './keyring.ts';
 import { KnownSlots } from './known-slots.ts';
 import type { Preparation, PreparedTarget, TargetCall } from './methods.ts';

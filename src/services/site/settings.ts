@@ -3,10 +3,10 @@
 import type { RestoredSetting, SiteState } from '../../api/backups/site-state.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { MAX_RETENTION_MS } from '../../api/volumes/trash.ts';
-import { MasterKey } from '../../backup/crypto/master-key.ts';
 import { parseLocation } from '../../backup/target/location.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 import { scheduleDefinition, type Token } from '../../registry/index.ts';
 import { formatRetention } from '../../terminal/times.ts';
 import type { Keyring } from '../backups/keyring.ts';

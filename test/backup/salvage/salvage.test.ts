@@ -2,7 +2,6 @@
 import { describe, expect, it } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { BackupWriter } from '../../../src/backup/create/writer.ts';
-import { MasterKey } from '../../../src/backup/crypto/master-key.ts';
 import { readManifest } from '../../../src/backup/manifest.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
@@ -13,6 +12,7 @@ import { sha256 } from '../../../src/backup/target/format.ts';
 import { openTarget } from '../../../src/backup/target/target.ts';
 import { writeTargetFile } from '../../../src/backup/target/target-file.ts';
 import { verifyBackups } from '../../../src/backup/verify/verify.ts';
+import { MasterKey } from '../../../src/crypto/master-key.ts';
 import { BLOCK_BYTES, startNode } from '../fake-node.ts';
 import { contextOf, imageOf, sourceOf } from '../support.ts';
 

@@ -15,8 +15,7 @@
  * content. The writer's last check can resend a lost chunk only if the snapshot still has its data. So unless the base
  * is trusted, patched chunks and old packs are checked before the plan, and are replaced if they are unusable.
  */
-import { forEachBounded, Semaphore } from '../../../base/index.ts';
-import { freeBuffer } from '../../buffers.ts';
+import { forEachBounded, freeBuffer, Semaphore } from '../../../base/index.ts';
 import type { Base } from '../../chunks/completeness.ts';
 import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS, parallelChunks, type TargetContext } from '../../context.ts';
 import {

@@ -53,7 +53,7 @@ function parseLimit(text: string): number | undefined {
 /** The command reads the file, because the nodes may run on other hosts, and as another user. */
 export async function keyOf(keyFile: unknown): Promise<{ key?: string }> {
   if (typeof keyFile !== 'string') return {};
-  const { loadKeyFile } = await import('../../../backup/crypto/key-file.ts');
+  const { loadKeyFile } = await import('../../../crypto/key-file.ts');
   return { key: (await loadKeyFile(keyFile)).content.toString('base64') };
 }
 

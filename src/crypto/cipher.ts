@@ -10,7 +10,7 @@ import {
   type KeyObject,
   randomFillSync,
 } from 'node:crypto';
-import { freeBuffer } from '../buffers.ts';
+import { freeBuffer } from '../base/index.ts';
 
 export const CIPHER = 'aes-256-gcm';
 const MAGIC = Buffer.from('ARC2');

@@ -1,6 +1,6 @@
 import { createSecretKey, randomBytes } from 'node:crypto';
 import { expect, it } from 'vitest';
-import { decrypt, encrypt, encryptedSize, prefixSize } from '../../../src/backup/crypto/cipher.ts';
+import { decrypt, encrypt, encryptedSize, prefixSize } from '../../src/crypto/cipher.ts';
 
 const KEY = createSecretKey(Buffer.alloc(32, 1));
 const SEGMENT = 256 * 1024;

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { ArchipelagoError, isSystemError, withoutByteOrderMark } from '../../base/index.ts';
+import { ArchipelagoError, isSystemError, withoutByteOrderMark } from '../base/index.ts';
 
 const MAX_KEY_FILE_BYTES = 16 * 1024;
 /** Even as random hexadecimal digits, fewer characters have less than 56 bits. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { parseKey, readKeyFile } from '../../../src/backup/crypto/key-file.ts';
-import { temporaryDirectory } from '../support.ts';
+import { parseKey, readKeyFile } from '../../src/crypto/key-file.ts';
+import { temporaryDirectory } from '../backup/support.ts';
 
 const parse = (content: string | Buffer) => parseKey(Buffer.from(content), 'the file');
 const TEXT = 'café au  lait\nc2Vjb25kIGxpbmU=';

@@ -1,6 +1,6 @@
 import { createHmac, createSecretKey, hash, randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { hashChunk } from '../../../src/backup/crypto/chunk-hash.ts';
+import { hashChunk } from '../../src/crypto/chunk-hash.ts';
 
 test.for([
   [4096, ArrayBuffer],
