@@ -12,7 +12,7 @@ const COMPONENTS = {
   raft: ['base'],
   net: ['base'],
   rpc: ['base', 'net'],
-  blocker: ['base'],
+  blocker: ['base', 'crypto'],
   registry: below('registry'),
   mapper: below('mapper'),
   volume: below('volume'),

@@ -1,6 +1,7 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
 export { DiskCache } from './disk-cache/cache.ts';
 export { CacheDirectory } from './disk-cache/disk.ts';
+export { encryptStore } from './encryption/encrypted-store.ts';
 export { mayBeBadSector } from './errors.ts';
 export { localBackupParts } from './file/backup-parts.ts';
 export { openFileStore } from './file/open.ts';

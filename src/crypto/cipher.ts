@@ -32,10 +32,12 @@ export const prefixSize = (maxBytes: number) => encryptedSize(segmentStart(segme
 
 export const looksEncrypted = (file: Buffer) => MAGIC.equals(file.subarray(0, MAGIC.length));
 
-export function encrypt(key: KeyObject, name: string, content: Uint8Array): Buffer {
+/** The salt is random by default. A given one must never recur with the same name and other content. */
+export function encrypt(key: KeyObject, name: string, content: Uint8Array, salt?: Buffer): Buffer {
   const file = Buffer.allocUnsafe(encryptedSize(content.length));
   file.writeUInt32BE(content.length, MAGIC.copy(file));
-  randomFillSync(file, SALT_OFFSET, HEADER_BYTES - SALT_OFFSET);
+  if (salt === undefined) randomFillSync(file, SALT_OFFSET, HEADER_BYTES - SALT_OFFSET);
+  else file.fill(salt, SALT_OFFSET, HEADER_BYTES);
   const fileKey = deriveFileKey(key, file, name);
   for (let index = 0, offset = HEADER_BYTES; offset < file.length; index++) {
     const cipher = createCipheriv(CIPHER, fileKey, nonceOf(index));

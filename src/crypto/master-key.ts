@@ -1,9 +1,10 @@
-/** The random key of an encrypted target. It never changes; the user's key only wraps it. */
-import { createHmac, createSecretKey, type KeyObject, randomBytes, scrypt } from 'node:crypto';
+/** The random key of an encrypted target or store. It never changes; the user's key only wraps it. */
+import { createHmac, createSecretKey, hkdfSync, type KeyObject, randomBytes, scrypt } from 'node:crypto';
 import { hashChunk } from './chunk-hash.ts';
 import { decrypt, decryptUnauthenticated, encrypt } from './cipher.ts';
 
 const KEY_BYTES = 32;
+const XTS_KEY_BYTES = 64;
 const SALT_BYTES = 32;
 /** Fixed by the format, so that a target can neither weaken the cost nor exhaust the memory. */
 const SCRYPT = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 1024 ** 2 };
@@ -18,6 +19,7 @@ export class MasterKey {
   readonly #secret: Buffer;
   readonly #fileKey: KeyObject;
   readonly #nameKey: KeyObject;
+  readonly #saltKey: KeyObject;
 
   /** Returns null unless `key` is a result of `export`. */
   static parse(key: Buffer): MasterKey | null {
@@ -36,6 +38,7 @@ export class MasterKey {
     this.#secret = secret;
     this.#fileKey = createSecretKey(this.derive('files'));
     this.#nameKey = createSecretKey(this.derive('names'));
+    this.#saltKey = createSecretKey(this.derive('salts'));
     this.id = this.derive('id').toString('hex', 0, 8);
   }
 
@@ -59,8 +62,19 @@ export class MasterKey {
     return createHmac('sha256', this.derive('slots')).update(wrapped).digest();
   }
 
+  /** Returns the XTS key of the block objects of one generation in a store. */
+  blockKey(generation: number): Uint8Array {
+    return new Uint8Array(hkdfSync('sha256', this.#secret, '', `blocks ${generation}`, XTS_KEY_BYTES));
+  }
+
   encrypt(name: string, content: Uint8Array): Buffer {
     return encrypt(this.#fileKey, name, content);
+  }
+
+  /** The salt is a MAC of the name and the content, as in SIV mode. Equal arguments therefore give equal bytes. */
+  encryptRepeatably(name: string, content: Uint8Array): Buffer {
+    const salt = createHmac('sha256', this.#saltKey).update(`${name}\0`).update(content).digest();
+    return encrypt(this.#fileKey, name, content, salt);
   }
 
   decrypt(name: string, file: Buffer, maxBytes: number, output?: Buffer): Buffer | null {

@@ -54,10 +54,11 @@ function fenceContract(open: () => Promise<StoreUnderTest>): void {
   it('leave an object unchanged, including its holes', async () => {
     const old = await owner(at.store, 1, 1);
     const object = old.object(generation, 1);
-    await done((waiter) => object.create(100_000, pattern(1, 70_000), waiter));
+    const [offset, data] = [at.aligned(100_000), pattern(1, at.aligned(70_000))];
+    await done((waiter) => object.create(offset, data, waiter));
     await done((waiter) => object.write(2 * MIB, pattern(2, 512), waiter));
     const now = await owner(at.other, 1, 2, false);
-    const expected = joined(zeros(100_000), pattern(1, 70_000), zeros(2 * MIB - 170_000), pattern(2, 512), zeros(MIB));
+    const expected = joined(zeros(offset), data, zeros(2 * MIB - offset - data.length), pattern(2, 512), zeros(MIB));
     for (let pass = 0; pass < 2; pass++) {
       await fence(now, 1);
       expectBytes(await read(now, 1, expected.byteLength), expected);
@@ -97,13 +98,14 @@ function fenceContract(open: () => Promise<StoreUnderTest>): void {
     second.adoptUnsynced(left);
     await write(second, 1, pattern(2, 512));
     await fence(second, 2);
-    await done((waiter) => second.object(generation, 3).zero(0, 100, waiter));
+    const zeroed = at.aligned(100);
+    await done((waiter) => second.object(generation, 3).zero(0, zeroed, waiter));
     await second.close();
     const third = await owner(at.store, 1, 3);
     for (const index of [1, 2, 3]) await write(third, index, pattern(3, 512), 512);
     expectBytes(await read(third, 1, 1024), joined(pattern(2, 512), pattern(3, 512)));
     expectBytes(await read(third, 2, 1024), joined(pattern(1, 512), pattern(3, 512)));
-    expectBytes(await read(third, 3, 1024), joined(zeros(100), pattern(1, 512).slice(100), pattern(3, 512)));
+    expectBytes(await read(third, 3, 1024), joined(zeros(zeroed), pattern(1, 512).slice(zeroed), pattern(3, 512)));
   });
 
   it("are ordered with the owner's own I/O, across all handles", async () => {
@@ -133,14 +135,15 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
   it('cannot modify a fenced object, whether or not they have it open', async () => {
     const old = await owner(at.store, 1, 4);
     const handle = old.object(generation, 1);
-    await done((waiter) => handle.create(0, pattern(1, 200_000), waiter));
+    const data = pattern(1, at.aligned(200_000));
+    await done((waiter) => handle.create(0, data, waiter));
     const now = await owner(at.other, 1, 5, false);
     // Open the object before the fence, so that the driver must drop its old descriptor.
     await read(now, 1);
     await fence(now, 1);
     for (const start of [
       () => done((waiter) => handle.write(0, pattern(2, 512), waiter)),
-      () => done((waiter) => handle.write(4096, pattern(2, 150_000), waiter)),
+      () => done((waiter) => handle.write(4096, pattern(2, at.aligned(150_000)), waiter)),
       () => done((waiter) => handle.zero(0, 512, waiter)),
       () => done((waiter) => handle.zero(0, 4 * MIB, waiter)),
       () => write(old, 1, pattern(2, 512)),
@@ -151,7 +154,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
       await start().catch((error: unknown) =>
         expect(['stale-epoch', 'exists']).toContain((error as { code: string }).code),
       );
-      expectBytes(await read(now, 1, 200_512), joined(pattern(1, 200_000), zeros(512)));
+      expectBytes(await read(now, 1, data.length + 512), joined(data, zeros(512)));
     }
     await write(now, 1, pattern(3, 512));
     expectBytes(await readOf(at.store.immutableObject(generation, 1), 0, 512), pattern(3, 512));

@@ -233,7 +233,7 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
     const first = await owner(at.store, 1, 1);
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const second = await owner(at.other, 1, 2);
-    await done((waiter) => second.object(generation, 1).write(4096, pattern(2, 200_000), waiter));
+    await done((waiter) => second.object(generation, 1).write(4096, pattern(2, at.aligned(200_000)), waiter));
     await done((waiter) => second.object(generation, 2).create(0, pattern(3, 512), waiter));
     await second.close();
     const third = await owner(at.store, 1, 3);
@@ -256,7 +256,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
       volume.object(generationOf(8), 1),
     ];
     await done((waiter) => one.create(0, pattern(1, 512), waiter));
-    await done((waiter) => two.create(0, pattern(1, 200_000), waiter));
+    await done((waiter) => two.create(0, pattern(1, at.aligned(200_000)), waiter));
     await done((waiter) => three.create(0, pattern(1, 512), waiter));
     expect(names(volume.unsynced())).toEqual(['7/1', '7/2', '8/1']);
     await volume.sync();
@@ -264,7 +264,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
     await readOf(one, 0, 512);
     expect(volume.unsynced()).toEqual([]);
     await done((waiter) => one.write(0, pattern(2, 512), waiter));
-    await done((waiter) => two.zero(0, 200_000, waiter));
+    await done((waiter) => two.zero(0, at.aligned(200_000), waiter));
     await done((waiter) => three.remove(waiter));
     expect(names(volume.unsynced())).toEqual(['7/1', '7/2']);
     await Promise.all([volume.sync(), volume.sync(), volume.syncJournal(), volume.sync()]);

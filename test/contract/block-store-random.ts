@@ -1,7 +1,7 @@
 /** Random operations on a store and on a reference model of arrays in memory. They must agree after each step. */
 import fc from 'fast-check';
 import { describe, it } from 'vitest';
-import type { BlockStore, VolumeStore, WritableBlockObject } from '../../src/blocker/index.ts';
+import type { VolumeStore, WritableBlockObject } from '../../src/blocker/index.ts';
 import type { StorePromises } from './block-store.ts';
 import {
   done,
@@ -80,7 +80,7 @@ export function blockStoreRandomContract(
         fc.asyncProperty(steps, async (list) => {
           const under = await open();
           try {
-            await play(under.first, list);
+            await play(under, list);
           } finally {
             await under.end();
           }
@@ -91,14 +91,19 @@ export function blockStoreRandomContract(
   });
 }
 
-async function play(store: BlockStore, steps: readonly Step[]): Promise<void> {
+async function play(under: StoreUnderTest, steps: readonly Step[]): Promise<void> {
+  const store = under.first;
+  // Rounding down keeps the range within the model. Reads need no alignment.
+  const down = (bytes: number) => bytes - (bytes % (under.alignment ?? 1));
+  const align = (one: Operation) =>
+    one.kind === 'read' ? one : { ...one, offset: down(one.offset), length: down(one.length) };
   const twin = new Map<number, Uint8Array>();
   let epoch = 1;
   let volume = await owner(store, 1, epoch);
   let handles = handlesOf(volume);
   for (const each of steps) {
     if ('together' in each) {
-      await Promise.all(each.together.map((one) => perform(volume, handles, twin, one)));
+      await Promise.all(each.together.map((one) => perform(volume, handles, twin, align(one))));
     } else if (each.next === 'sync') {
       await volume.sync();
     } else {

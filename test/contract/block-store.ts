@@ -123,7 +123,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
       [4 * MIB - 512, 512],
       [1, 1],
     ];
-    for (const [seed, [offset, length]] of writes.entries()) {
+    for (const [seed, [offset, length]] of writes.map((range) => range.map(at.aligned) as typeof range).entries()) {
       await done((waiter) => object.write(offset, pattern(seed, length), waiter));
       expected.set(pattern(seed, length), offset);
     }
@@ -146,7 +146,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
       [900 * KIB, 3 * MIB],
       [MIB - 1, 1],
     ];
-    for (const [offset, length] of zeroes) {
+    for (const [offset, length] of zeroes.map((range) => range.map(at.aligned) as typeof range)) {
       await done((waiter) => object.zero(offset, length, waiter));
       expected.fill(0, offset, offset + length);
       expectBytes(await readOf(object, 0, MIB), expected);

@@ -1,19 +1,37 @@
 /** Helpers for store tests. */
 import { afterEach, beforeEach, expect } from 'vitest';
 import type { ArchipelagoError, Epoch, ErrorCode, Generation, VolumeId } from '../../src/base/index.ts';
-import type { BlockObject, BlockStore, NodeStore, StoreWaiter, VolumeStore } from '../../src/blocker/index.ts';
+import {
+  type BlockObject,
+  type BlockStore,
+  encryptStore,
+  type NodeStore,
+  type StoreWaiter,
+  type VolumeStore,
+} from '../../src/blocker/index.ts';
+import { MasterKey } from '../../src/crypto/master-key.ts';
 
 /** A store as two nodes see it. Both are the same object if the driver supports only one node. */
 export interface StoreUnderTest {
   readonly first: NodeStore;
   readonly second: NodeStore;
+  /** The unit of its writes and zeroings, if that is more than a byte. */
+  readonly alignment?: number;
   end(): Promise<void>;
+}
+
+/** Returns the same store with encryption. */
+export function encrypted({ first, second, end }: StoreUnderTest): StoreUnderTest {
+  const master = new MasterKey();
+  return { first: encryptStore(first, master), second: encryptStore(second, master), alignment: 512, end };
 }
 
 /** Opens a fresh store for each test. */
 export function eachTest(open: () => Promise<StoreUnderTest>): {
   readonly store: NodeStore;
   readonly other: NodeStore;
+  /** Rounds an offset or a length up to one that the store can change. */
+  aligned(bytes: number): number;
 } {
   let current: StoreUnderTest;
   beforeEach(async () => {
@@ -27,6 +45,7 @@ export function eachTest(open: () => Promise<StoreUnderTest>): {
     get other() {
       return current.second;
     },
+    aligned: (bytes) => Math.ceil(bytes / (current.alignment ?? 1)) * (current.alignment ?? 1),
   };
 }
 

@@ -12,6 +12,7 @@ import type { Device } from '../../../src/volume/index.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
 import {
   done,
+  encrypted,
   expectBytes,
   expectCode,
   generationOf,
@@ -20,6 +21,7 @@ import {
   readOf,
   volumeId,
 } from '../../contract/store-support.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, osdAlignmentCopies, osdOperations, sharedCeph } from '../support/ceph.ts';
 import { atTestEnd, run } from '../support/processes.ts';
@@ -41,7 +43,9 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     return { first, second, end };
   }
 
-  blockStoreContract('rados', open, { guardsObjects: true, durableAtOnce: true, tellsUsage: false, randomRuns: 8 });
+  const promises = { guardsObjects: true, durableAtOnce: true, tellsUsage: false, randomRuns: 8 };
+  blockStoreContract('rados', open, promises);
+  longOnly(blockStoreContract)('rados, encrypted', () => open().then(encrypted), promises);
 
   async function createObject() {
     const { first, second, end } = await open();

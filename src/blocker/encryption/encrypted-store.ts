@@ -1,0 +1,98 @@
+/**
+ * Encrypts the block objects, pages and registry backups of any driver.
+ *
+ * Terms: a block object is encrypted with XTS, under a key of its generation. A page or a part of a registry backup is
+ * sealed: encrypted and authenticated under a key of its own, which depends on its name and its own salt.
+ *
+ * Invariant: ciphertext depends on the name in the store, never on its user, so clones share blocks as in a plain
+ * store. Logs and status records pass unchanged: a caller must seal any journal record that has names or secrets.
+ */
+import { ArchipelagoError, BoundedMap, type Generation, hex16, isZero, SECTOR_BYTES } from '../../base/index.ts';
+import type { MasterKey } from '../../crypto/master-key.ts';
+import type { BackupParts, PartName } from '../backup-parts.ts';
+import type { NodeStore, ObjectName, VolumeStore } from '../store.ts';
+import { storeCall } from '../store-call.ts';
+import { EncryptedObject, WritableEncryptedObject } from './encrypted-object.ts';
+import { overriding } from './overriding.ts';
+import { encryptSectors } from './xts.ts';
+
+const CACHED_KEYS = 4096;
+
+type KeyOf = (generation: Generation) => Uint8Array;
+
+export function encryptStore(store: NodeStore, master: MasterKey): NodeStore {
+  const keys = new BoundedMap<Generation, Uint8Array>(CACHED_KEYS);
+  const keyOf: KeyOf = (generation) => keys.get(generation) ?? keys.set(generation, master.blockKey(generation));
+  return overriding(store, {
+    backups: sealParts(store.backups, master),
+    immutableObject: (generation, index, reader) =>
+      new EncryptedObject(store.immutableObject(generation, index, reader), keyOf(generation)),
+    writeBlock: (generation, index, bytes) =>
+      store.writeBlock(generation, index, encryptBlock(keyOf(generation), index, bytes)),
+    restoreBlock: (name, bytes) => restoreBlock(store, keyOf(name.generation), name, bytes),
+    readPage: async (generation, sequence) =>
+      unseal(master, pageName(generation, sequence), await store.readPage(generation, sequence)),
+    async takeOver(volume, epoch, clean) {
+      const takeover = await store.takeOver(volume, epoch, clean);
+      return { ...takeover, store: encryptVolumeStore(takeover.store, master, keyOf) };
+    },
+  });
+}
+
+function encryptVolumeStore(store: VolumeStore, master: MasterKey, keyOf: KeyOf): VolumeStore {
+  return overriding(store, {
+    object: (generation, index) => new WritableEncryptedObject(store.object(generation, index), keyOf(generation)),
+    // A failed write may still arrive during its retry, and two ciphertexts must not be mixed.
+    writePage: (generation, sequence, bytes) =>
+      store.writePage(generation, sequence, master.encryptRepeatably(pageName(generation, sequence), bytes)),
+  });
+}
+
+function sealParts(parts: BackupParts, master: MasterKey): BackupParts {
+  const nameOf = ({ set, part }: PartName) => `registry backup ${hex16(set)}/${hex16(part)}`;
+  return overriding(parts, {
+    writePart: (name, bytes) => parts.writePart(name, master.encrypt(nameOf(name), bytes)),
+    async readPart(name) {
+      const sealed = await parts.readPart(name);
+      return sealed && unseal(master, nameOf(name), sealed);
+    },
+  });
+}
+
+const pageName = (generation: Generation, sequence: number) => `page ${hex16(generation)}/${hex16(sequence)}`;
+
+/** The error is `corrupt`, so that garbage collection stops. */
+function unseal(master: MasterKey, name: string, { buffer, byteOffset, length }: Uint8Array): Uint8Array {
+  const content = master.decrypt(name, Buffer.from(buffer, byteOffset, length), length);
+  if (content !== null) return content;
+  throw new ArchipelagoError('corrupt', `${name} fails its authentication`);
+}
+
+/** Pads the block with zeros to whole sectors. */
+function encryptBlock(key: Uint8Array, index: number, plaintext: Uint8Array): Buffer {
+  const block = Buffer.alloc(Math.ceil(plaintext.length / SECTOR_BYTES) * SECTOR_BYTES);
+  block.set(plaintext);
+  encryptSectors({ key, index }, 0, block, block);
+  return block;
+}
+
+/**
+ * A sector of zeros keeps its ciphertext if that is intact, and otherwise becomes a hole. An intact sector thus never
+ * changes, which a concurrent reader could see half done, and holes take no space afterwards.
+ */
+async function restoreBlock(store: NodeStore, key: Uint8Array, name: ObjectName, plaintext: Uint8Array): Promise<void> {
+  const block = encryptBlock(key, name.index, plaintext);
+  const stored = Buffer.alloc(block.length);
+  store.evict?.(name);
+  const object = store.immutableObject(name.generation, name.index);
+  // An unreadable object has no sector to keep.
+  await storeCall((waiter) => object.read(0, stored, waiter)).catch(() => stored.fill(0));
+  object.release();
+  for (let start = 0; start < block.length; start += SECTOR_BYTES) {
+    const end = start + SECTOR_BYTES;
+    const isIntact = block.compare(stored, start, end, start, end) === 0;
+    if (!isIntact && isZero(plaintext.subarray(start, end))) block.fill(0, start, end);
+  }
+  await store.restoreBlock(name, block);
+  store.evict?.(name);
+}
