@@ -1,7 +1,7 @@
 /** The `file` store on the mounts of the hosts of `../store.long.test.ts`. */
 import { execSync } from 'node:child_process';
 import { closeSync, globSync, openSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { EXPORT, MOUNT, UID } from '../../../chaos/process/uml/nfs.ts';
 import { hex16 } from '../../../src/base/index.ts';
 import { fenceCopyPath, objectPath, volumePath } from '../../../src/blocker/file/layout.ts';
@@ -140,11 +140,19 @@ it('leaves an owner no delegation that a takeover would wait for', async () => {
   const { first, name } = await openForTest();
   writeFileSync('/proc/sys/fs/leases-enable', '1');
   onTestFinished(() => writeFileSync('/proc/sys/fs/leases-enable', '0'));
-  await busyOwner(first);
+  const delegated = () =>
+    shell('cat /proc/fs/nfsd/clients/*/states').match(/(?<=type: deleg.*filename: ")[^"]*/g) ?? [];
   writeFileSync(`${EXPORT}/${name}/control`, '');
-  readFileSync(`${mountOf(1)}/${name}/control`);
-  const delegated = shell(`grep -h 'type: deleg' /proc/fs/nfsd/clients/*/states`).match(/(?<=filename: ")[^"]*/g);
-  expect(delegated).toEqual([`${name}/control`]);
+  // The server grants no delegation at first, so the owner would prove nothing.
+  await vi.waitFor(
+    () => {
+      readFileSync(`${mountOf(1)}/${name}/control`);
+      expect(delegated()).toEqual([`${name}/control`]);
+    },
+    { timeout: 70_000, interval: 500 },
+  );
+  await busyOwner(first);
+  expect(delegated()).toEqual([`${name}/control`]);
 });
 
 it('removes a log whose journal the same host has open', async () => {
