@@ -60,7 +60,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     atTestEnd(() => file.close());
     const awaited = await first.allocate(102, 1024, 'vm-102-tpm');
     const state = `backend-uri=file://${await first.call('map_volume', awaited)},mode=0600`;
-    void runBeside(process.execPath, ['-e', 'setInterval(() => {}, 1e6)', state]).catch(() => undefined);
+    void runBeside(process.execPath, ['-e', 'setInterval(() => {}, 1e6)', state]);
     await second.call('volume_snapshot', left, 's');
     await expect(second.rollBack(left, 's')).rejects.toThrow(/is_possible: .* is in use at the node n1/);
     await expect(second.call('free_image', left)).rejects.toThrow('is in use at the node n1');
