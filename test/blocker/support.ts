@@ -21,7 +21,8 @@ export function freshDirectory(parent = tmpdir()): string {
 }
 
 export function removeDirectory(directory: string): void {
-  rmSync(directory, { recursive: true, force: true });
+  // Closing a store does not wait for a sync of its file system, which may still create its marker.
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
 }
 
 export function openFiles(directory: string, options: Partial<FileStoreOptions> = {}): Promise<NodeStore> {
