@@ -30,6 +30,7 @@ export type {
   ObjectHold,
   ObjectName,
   ObjectRange,
+  RecordCipher,
   RemovalResult,
   StatusRecordStore,
   StoreKind,

@@ -383,8 +383,18 @@ export interface IndexReserve {
   reserveForIndex(bytes: number): Promise<void>;
 }
 
+/** Authenticated encryption for the journal records that have names or secrets. A store cannot tell which those are. */
+export interface RecordCipher {
+  /** Each call uses a new random salt. `name` is authenticated, but not stored. */
+  seal(name: string, content: Uint8Array): Uint8Array;
+  /** Throws `corrupt` unless `sealed` is a result of `seal` for this name. */
+  unseal(name: string, sealed: Uint8Array): Uint8Array;
+}
+
 export interface BlockStore {
   readonly kind: StoreKind;
+  /** Present if the store is encrypted. Changes of block objects must then have whole sectors. */
+  readonly cipher?: RecordCipher | undefined;
   /** Admission control for uploads; `writeBlock` passes through it. Absent if the store has no size limit. */
   readonly uploads?: UploadGate;
   /** Absent if the driver needs no reserve for metadata. */

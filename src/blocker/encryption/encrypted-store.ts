@@ -24,6 +24,10 @@ export function encryptStore(store: NodeStore, master: MasterKey): NodeStore {
   const keys = new BoundedMap<Generation, Uint8Array>(CACHED_KEYS);
   const keyOf: KeyOf = (generation) => keys.get(generation) ?? keys.set(generation, master.blockKey(generation));
   return overriding(store, {
+    cipher: {
+      seal: (name, content) => master.encrypt(name, content),
+      unseal: (name, sealed) => unseal(master, name, sealed),
+    },
     backups: sealParts(store.backups, master),
     immutableObject: (generation, index, reader) =>
       new EncryptedObject(store.immutableObject(generation, index, reader), keyOf(generation)),
