@@ -7,7 +7,7 @@ import type { BlockStore } from '../../src/blocker/index.ts';
 import { visitJournalReferences } from '../../src/mapper/core/journal-references.ts';
 import type { GcCycle } from '../../src/mapper/gc/collector.ts';
 import { decodeHeader, PageWalk } from '../../src/mapper/index.ts';
-import { TableWalk, visitKeyChanges } from '../../src/mapper/table/core/walk.ts';
+import { recordVisitor, TableWalk } from '../../src/mapper/table/core/walk.ts';
 import { logOf, openGenerationsOf } from '../../src/registry/generations.ts';
 import { expectedLog, type VolumeRecord } from '../../src/registry/index.ts';
 import { Violation } from './checker.ts';
@@ -52,7 +52,7 @@ async function namesOf(store: BlockStore, record: VolumeRecord): Promise<Set<str
     const header = log?.header ? decodeHeader(log.header, id).header : null;
     // The root in the record is outdated if a header was lost.
     if (header !== null || expectedLog(record) === null) walk.add(header === null ? record.root : header.root);
-    const visitKeys = isTable ? (bytes: Uint8Array) => visitKeyChanges(bytes, object) : undefined;
+    const visitKeys = isTable ? recordVisitor(store, id, object) : undefined;
     visitJournalReferences(log?.segments ?? [], id, header?.segment ?? 0, object, visitKeys);
     for (let next = walk.next(); next !== null; next = walk.next())
       walk.supply(next as never, await store.readPage(next.generation, next.sequence));

@@ -66,7 +66,13 @@ export async function fillIndex(config: NodeConfig, options: FillOptions): Promi
   const volume = await onlyLog(store);
   const { epoch } = (await store.readLog(volume))!;
   const takeover = await store.takeOver(volume, epoch, true);
-  const log = await salvageLog(takeover, { volume, epoch, bootId: bootId(), isSelfContained: true, expected: null });
+  const log = await salvageLog(store, takeover, {
+    volume,
+    epoch,
+    bootId: bootId(),
+    isSelfContained: true,
+    expected: null,
+  });
   const tree = new KeyTree(store, new PageCache(), log.root);
   const changes = new GeneratedChanges();
   for (const [key, cell] of log.journal.range('', null)) changes.set(key, cell);

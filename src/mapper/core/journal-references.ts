@@ -6,7 +6,7 @@
 import { ArchipelagoError, type Generation, type VolumeId } from '../../base/index.ts';
 import { objectsOf } from './entry.ts';
 import { decodeRecords, parseSegment } from './segment.ts';
-import { type LoggedChange, recordedEntry } from './types.ts';
+import { type KeysChange, type LoggedChange, recordedEntry } from './types.ts';
 
 /**
  * Skips segments below `fromSegment`, the header's segment, which are obsolete. Includes frames outside the chain, such
@@ -17,7 +17,7 @@ export function visitJournalReferences(
   volume: VolumeId,
   fromSegment: number,
   visit: (generation: Generation, index: number) => void,
-  visitKeys: (bytes: Uint8Array) => void = rejectKeyChanges,
+  visitKeys: (record: KeysChange) => void = rejectKeyChanges,
 ): void {
   for (const { number, bytes } of segments) {
     if (number < fromSegment) continue;
@@ -25,7 +25,7 @@ export function visitJournalReferences(
     const changes: LoggedChange[] = [];
     for (const frame of [...segment.frames, ...segment.survivors]) decodeRecords(segment, frame, changes);
     for (const change of changes) {
-      if (change.kind === 'keys') visitKeys(change.bytes);
+      if (change.kind === 'keys') visitKeys(change);
       if (change.kind !== 'plain' && change.kind !== 'partial') continue;
       for (const { generation, index } of objectsOf(recordedEntry(change))) visit(generation, index);
     }

@@ -57,7 +57,7 @@
  *      6  partial whose base has another index, from feature level 4 on: like 3, then the index of the base (8)
  *      7  takeover, after which the earlier generations are unclean: generation (8)
  *      8  fenced: no generation is unclean any more
- *     10  keys, in a table: length (4), then that many bytes
+ *     10  keys, in a table: length (4), then that many bytes, which are sealed in an encrypted store
  *     11  hot, from feature level 4 on like 12 and 13: first index (8), index after the last (8)
  *     12  cold: like 11
  *     13  fenced below: index (8)

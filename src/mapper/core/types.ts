@@ -76,10 +76,12 @@ export function recordedEntry(change: EntryRecord): BlockEntry {
   return change.kind === 'plain' ? plainEntry(change) : change.entry;
 }
 
-/** An atomic change of keys in a table. `table/core/change.ts` defines the bytes. */
+/** An atomic change of keys in a table. `table/core/record-codec.ts` defines the bytes. */
 export interface KeysChange {
   readonly kind: 'keys';
   readonly bytes: Uint8Array;
+  /** Present in a record that this process has encoded, which saves its decryption. It is never stored. */
+  readonly plaintext?: Uint8Array;
 }
 
 /** A journal record: a map change for a volume, or a key change for a table. */

@@ -10,7 +10,7 @@ import type { VolumeHeader } from '../core/types.ts';
 import { PageWalk } from '../core/walk.ts';
 import { readCreatedLog, validateLog } from '../log-evidence.ts';
 import { DAMAGE_HINT } from '../table/core/page.ts';
-import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
+import { recordVisitor, TableWalk } from '../table/core/walk.ts';
 import { type CycleContext, LOG_OPERATIONS } from './cycle-context.ts';
 import type { Marks, SupersededLimits } from './marks.ts';
 
@@ -157,7 +157,7 @@ export class Marking {
     await this.markTree(reached, header === null ? record.root : header.root, record, log?.header);
     try {
       const visit = (generation: Generation, index: number) => void reached.object.add(generation, index);
-      const visitKeys = record.kind === 'table' ? (bytes: Uint8Array) => visitKeyChanges(bytes, visit) : undefined;
+      const visitKeys = record.kind === 'table' ? recordVisitor(this.context.options.store, id, visit) : undefined;
       if (log) visitJournalReferences(log.segments, id, header?.segment ?? 0, visit, visitKeys);
       return { epoch: log?.epoch ?? 0, header };
     } catch (error) {

@@ -10,8 +10,9 @@ import type { OpenLogOptions, RecoveredLog } from '../open-log-types.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
-import { encodeKeyChanges, type KeyChange, MAX_KEY_BYTES } from './core/change.ts';
+import { type KeyChange, MAX_KEY_BYTES } from './core/change.ts';
 import { DAMAGE_HINT } from './core/page.ts';
+import { RecordCodec } from './core/record-codec.ts';
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
 import { DamagedRange, KeyTree, type LeafRange } from './key-tree.ts';
 import { sortChanges, type TableState } from './salvaged-log.ts';
@@ -24,13 +25,14 @@ const MAX_CHECKPOINTS_BEHIND = 4;
 const KEYS_PER_ITERATION = 512;
 
 export interface OpenTableOptions extends OpenLogOptions {
-  readonly blockStore: Pick<BlockStore, 'readPage'>;
+  readonly blockStore: Pick<BlockStore, 'cipher' | 'readPage'>;
   readonly cache: PageCache;
   readonly sizes?: TableSizes;
 }
 
 export class OpenTable extends OpenLog<KeysChange> implements Table {
   private readonly names: TableContent;
+  private readonly codec: RecordCodec;
   /** Changes that are decided but not yet in the journal. */
   private readonly decided = new Map<ByteString, KeyChange>();
   /** Keys whose last change may not be durable, with the number of that change, in ascending order. */
@@ -40,9 +42,11 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
 
   private constructor(options: OpenTableOptions, found: RecoveredLog) {
     const { blockStore, cache, sizes = SIZES } = options;
-    const names = new TableContent(new KeyTree(blockStore, cache, found.header.root), sizes);
+    const codec = new RecordCodec(blockStore, options.volume);
+    const names = new TableContent(new KeyTree(blockStore, cache, found.header.root), codec, sizes);
     super(options, found, names);
     this.names = names;
+    this.codec = codec;
   }
 
   /** Replays the header and journal that the takeover found. Fails with `corrupt` rather than guess. */
@@ -186,7 +190,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
   /** Records the changes, and resolves when they are durable. */
   private async commit(changes: readonly KeyChange[]): Promise<void> {
     // Later changes must not be decided on one that the encoder refuses.
-    const bytes = encodeKeyChanges(changes);
+    const record = this.codec.encode(changes);
     for (const change of changes) this.decided.set(change[0], change);
     const number = await new Promise<number>((resolve, reject) => {
       const recorded = (error: ArchipelagoError | null): void => {
@@ -198,7 +202,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
         this.decided.clear();
         reject(error);
       };
-      this.record({ kind: 'keys', bytes }, { recorded });
+      this.record(record, { recorded });
     });
     await this.durable(number);
   }

@@ -6,7 +6,8 @@ import { salvageChanges, unlessCorrupt } from '../core/salvage.ts';
 import type { VolumeHeader } from '../core/types.ts';
 import { damageOf, decodeLog, type LogRules, mayHaveGaps } from '../log-damage.ts';
 import type { ByteString } from './core/byte-string.ts';
-import { decodeKeyChanges, type KeyChange } from './core/change.ts';
+import type { KeyChange } from './core/change.ts';
+import { RecordCodec, type RecordStore } from './core/record-codec.ts';
 import { SortedMap } from './core/sorted-map.ts';
 
 const CHANGES_PER_ITERATION = 512;
@@ -29,7 +30,11 @@ export interface SalvagedLog extends TableState {
 }
 
 /** `log` is null if the store has none. Throws `unsupported-version`. */
-export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: LogRules): Promise<SalvagedLog> {
+export async function salvageLog(
+  store: RecordStore,
+  log: Omit<VolumeLog, 'epoch'> | null,
+  rules: LogRules,
+): Promise<SalvagedLog> {
   const { volume, expected } = rules;
   const { header: headerBytes = null, segments = [] } = log ?? {};
   const header = headerBytes && unlessCorrupt(() => decodeHeader(headerBytes, volume).header);
@@ -38,9 +43,10 @@ export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: Lo
   );
   let damage = decoded === null ? (damageOf(log, rules)?.message ?? null) : null;
   const changes = decoded?.replay.changes ?? salvageChanges(segments, volume, header?.segment ?? 0);
+  const codec = new RecordCodec(store, volume);
   function* keyChanges(): Generator<KeyChange> {
     for (const change of changes) {
-      const found = change.kind === 'keys' ? unlessCorrupt(() => decodeKeyChanges(change.bytes)) : [];
+      const found = change.kind === 'keys' ? unlessCorrupt(() => codec.decode(change)) : [];
       if (found === null) damage ??= 'a record of the journal cannot be decoded';
       yield* found ?? [];
     }

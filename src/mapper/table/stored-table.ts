@@ -5,9 +5,9 @@ import { decodeLog, mayHaveGaps } from '../log-damage.ts';
 import { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell } from './core/cell.ts';
-import { decodeKeyChanges } from './core/change.ts';
 import { overlay } from './core/overlay.ts';
 import type { Row } from './core/page.ts';
+import { RecordCodec } from './core/record-codec.ts';
 import { SortedMap } from './core/sorted-map.ts';
 import type { TableEntry } from './core/types.ts';
 import { KeyTree, rowsOf } from './key-tree.ts';
@@ -36,9 +36,9 @@ export class StoredTable {
       new KeyTree(store, new PageCache(), checkpoint?.header.root ?? null),
       new SortedMap(),
     );
+    const codec = new RecordCodec(store, volume);
     for (const change of replay.changes) {
-      if (change.kind === 'keys')
-        for (const [key, cell] of decodeKeyChanges(change.bytes)) table.journal.set(key, cell);
+      if (change.kind === 'keys') for (const [key, cell] of codec.decode(change)) table.journal.set(key, cell);
     }
     return table;
   }

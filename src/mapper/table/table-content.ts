@@ -3,8 +3,9 @@ import { assert, type Generation } from '../../base/index.ts';
 import type { KeysChange } from '../core/types.ts';
 import type { ContentChange, LogCheckpoint, LogContent } from '../open-log-types.ts';
 import type { ByteString } from './core/byte-string.ts';
-import { decodeKeyChanges, type KeyChange } from './core/change.ts';
+import type { KeyChange } from './core/change.ts';
 import { overlay } from './core/overlay.ts';
+import type { RecordCodec } from './core/record-codec.ts';
 import { SortedMap } from './core/sorted-map.ts';
 import { type KeyTree, type LeafRange, rowsOf } from './key-tree.ts';
 import { TableCheckpoint } from './table-checkpoint.ts';
@@ -28,6 +29,7 @@ export class TableContent implements LogContent<KeysChange> {
   readonly isOrdered = true;
   readonly isSelfContained = true;
   tree: KeyTree;
+  private readonly codec: RecordCodec;
   private readonly pageBytes: number;
   /** Journal bytes since the last checkpoint started. */
   recentBytes = 0;
@@ -35,8 +37,9 @@ export class TableContent implements LogContent<KeysChange> {
   /** The changes in the checkpoint in progress. */
   private checkpointing: SortedMap<ByteString | null> | null = null;
 
-  constructor(tree: KeyTree, { checkpointAfterBytes, pageBytes }: TableSizes) {
+  constructor(tree: KeyTree, codec: RecordCodec, { checkpointAfterBytes, pageBytes }: TableSizes) {
     this.tree = tree;
+    this.codec = codec;
     this.pageBytes = pageBytes;
     this.checkpointAfterBytes = checkpointAfterBytes;
     this.smallJournalBytes = checkpointAfterBytes;
@@ -46,9 +49,9 @@ export class TableContent implements LogContent<KeysChange> {
     return change.kind === 'keys';
   }
 
-  applyNow({ bytes }: KeysChange): boolean {
-    for (const [key, cell] of decodeKeyChanges(bytes)) this.recent.set(key, cell);
-    this.recentBytes += bytes.byteLength;
+  applyNow(change: KeysChange): boolean {
+    for (const [key, cell] of this.codec.decode(change)) this.recent.set(key, cell);
+    this.recentBytes += change.bytes.byteLength;
     return true;
   }
 

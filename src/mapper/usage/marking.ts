@@ -25,7 +25,7 @@ import type { VolumeHeader } from '../core/types.ts';
 import { visitLeaf } from '../core/walk.ts';
 import { readCreatedLog, validateLog } from '../log-evidence.ts';
 import { storedJournal } from '../stored-map.ts';
-import { TableWalk, visitKeyChanges } from '../table/core/walk.ts';
+import { recordVisitor, TableWalk } from '../table/core/walk.ts';
 import { type Inventory, ItemSet } from './inventory.ts';
 import { NO_RUNS, type Runs } from './runs.ts';
 
@@ -56,7 +56,7 @@ export interface ScanProgress {
 }
 
 export interface UsageMarkingOptions {
-  readonly store: Pick<BlockStore, 'kind' | 'readPage' | 'list' | 'listLogs'>;
+  readonly store: Pick<BlockStore, 'kind' | 'cipher' | 'readPage' | 'list' | 'listLogs'>;
   readonly meter: SpaceMeter;
   readonly bootId: string;
   readonly clock: Clock;
@@ -177,7 +177,7 @@ export class UsageMarking {
     if (replayed !== null) {
       for (const { generation, index } of [...replayed.blocks.values()].flatMap(objectsOf)) addBlock(generation, index);
     } else if (log !== null) {
-      const visitKeys = isTable ? (bytes: Uint8Array) => visitKeyChanges(bytes, addBlock) : undefined;
+      const visitKeys = isTable ? recordVisitor(this.options.store, id, addBlock) : undefined;
       visitJournalReferences(log.segments, id, header?.segment ?? 0, addBlock, visitKeys);
     }
     this.reportMaps();

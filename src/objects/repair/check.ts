@@ -65,7 +65,7 @@ async function readLog({ blockStore, bootId, clock }: CheckContext, record: Volu
     expected: expectedLog(record),
   };
   for (let reads = 1; ; reads++) {
-    const log = await salvageLog(await blockStore.readLog(record.id), rules);
+    const log = await salvageLog(blockStore, await blockStore.readLog(record.id), rules);
     if (log.damage === null || reads === DAMAGED_READS) return log;
     await pause(clock, RETRY_MS);
   }

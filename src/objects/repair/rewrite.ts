@@ -32,7 +32,7 @@ export async function rewriteIndex(
       isExact: takeover.store.isExact === true,
       expected: expectedLog(record),
     };
-    const log = await salvageLog(takeover, rules);
+    const log = await salvageLog(store, takeover, rules);
     const { table, findings } = await surveyIndex(log, memory, { store, generation, collectsChanges: true, progress });
     const report = findings.report(doubtOf(record));
     if (!report.ok) await table.checkpoint(takeover.store, findings.changes, log.nextSegment);

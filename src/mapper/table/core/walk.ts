@@ -1,11 +1,12 @@
 /**
  * Visits the pages reachable from a table's root, and the blocks that its entries reference. The caller does the I/O.
  */
-import type { Generation, PageRef } from '../../../base/index.ts';
+import type { Generation, PageRef, VolumeId } from '../../../base/index.ts';
+import type { KeysChange } from '../../core/types.ts';
 import type { ByteString } from './byte-string.ts';
 import { blocksOf } from './cell.ts';
-import { decodeKeyChanges } from './change.ts';
 import { TablePage } from './page.ts';
+import { RecordCodec, type RecordStore } from './record-codec.ts';
 
 export type VisitBlock = (generation: Generation, index: number) => void;
 
@@ -39,9 +40,12 @@ export class TableWalk {
   }
 }
 
-/** Visits the blocks that a table's journal record references. */
-export function visitKeyChanges(record: Uint8Array, visit: VisitBlock): void {
-  for (const [, cell] of decodeKeyChanges(record)) if (cell !== null) visitCell(cell, visit);
+/** Returns a function that visits the blocks that a journal record of the table references. */
+export function recordVisitor(store: RecordStore, table: VolumeId, visit: VisitBlock): (record: KeysChange) => void {
+  const codec = new RecordCodec(store, table);
+  return (record) => {
+    for (const [, cell] of codec.decode(record)) if (cell !== null) visitCell(cell, visit);
+  };
 }
 
 function visitCell(cell: ByteString, visit: VisitBlock): void {
