@@ -1,33 +1,5 @@
 #!/bin/sh
 # Builds the optional read helper of the `file` store (src/blocker/file/native). With --if-possible, as `npm ci` calls
 # it, a missing compiler or a failed compilation is not an error.
-set -eu
-cd "$(dirname "$0")/.."
-mode=${1:-}
-
-give_up() {
-  if [ "$mode" = --if-possible ]; then exit 0; fi
-  echo "the read helper of the store 'file' is not built: $1" >&2
-  echo "install what is missing, for example with: apt-get install gcc libc6-dev" >&2
-  exit 1
-}
-
-source=src/blocker/file/native/reads.c
-target=build/archipelago_reads.node
-# The helper contains the checksum of its source, which src/blocker/file/reads/read-helper.ts checks before it loads it.
-stamp=sources-$(sha256sum <"$source" | cut -c -64)
-
-# A helper from an archive may have been built for another architecture or C library.
-if grep -qsaF "$stamp" "$target" && libraries=$(LC_ALL=C ldd "$target" 2>&1); then
-  case $libraries in *'not found'*) ;; *) exit 0 ;; esac
-fi
-
-compiler=${CC:-cc}
-command -v "$compiler" >/dev/null || give_up "there is no C compiler '$compiler'"
-mkdir -p build
-# The rename keeps another process from loading an incomplete file.
-trap 'rm -f "$target.$$"' EXIT
-echo "__attribute__((used)) static const char stamp[] = \"$stamp\";" |
-  "$compiler" -std=gnu11 -O2 -fPIC -fvisibility=hidden -shared -pthread -Wall -Wextra -Wl,-z,relro,-z,now \
-    "$source" -x c - -o "$target.$$" || give_up "it does not compile"
-mv "$target.$$" "$target"
+exec sh "$(dirname "$0")/build-addon.sh" "the read helper of the store 'file'" \
+  src/blocker/file/native/reads.c build/archipelago_reads.node "$@"

@@ -40,10 +40,12 @@ function addProgram({ root, scratch, tree, version }: Build): string[] {
   const dependencies = lockedDependencies(root);
   run(root, 'sh', 'scripts/build-rados.sh');
   run(root, 'sh', 'scripts/build-read-helper.sh');
+  run(root, 'sh', 'scripts/build-cipher.sh');
   const files = [
     ...filesOf(root, 'src/**'),
     'build/archipelago_rados.node',
     'build/archipelago_reads.node',
+    'build/archipelago_xts.node',
     ...dependencies.flatMap((each) => runtimeFiles(root, each)),
   ];
   const binaries = files.filter((file) => file === NODE_BINARY || file.endsWith('.node'));

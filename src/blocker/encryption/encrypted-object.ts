@@ -6,22 +6,22 @@
  */
 import { ArchipelagoError, BufferPool, EMPTY, type Generation, SECTOR_BYTES } from '../../base/index.ts';
 import { refuse } from '../errors.ts';
-import { forEachRange } from '../ranges.ts';
+import { measureRanges, readEachRange } from '../ranges.ts';
 import type { BlockObject, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
-import { decryptSectors, encryptSectors, isSectorAligned, type ObjectKey } from './xts.ts';
+import { isSectorAligned, type ObjectKey, roundUpToSectors, type SectorCipher } from './xts.ts';
 
 const buffers = new BufferPool();
 
-/** Runs a last step before the caller learns of the result, whether the operation ends at once or later. */
-class Completion implements StoreWaiter {
-  readonly isScan: boolean | undefined;
+/** Runs a last step before the caller gets the result, whether the operation ends at once or later. */
+abstract class Completion implements StoreWaiter {
   private readonly caller: StoreWaiter;
-  private readonly finish: (hasSucceeded: boolean) => void;
 
-  constructor(caller: StoreWaiter, finish: (hasSucceeded: boolean) => void) {
-    this.isScan = caller.isScan;
+  constructor(caller: StoreWaiter) {
     this.caller = caller;
-    this.finish = finish;
+  }
+
+  get isScan(): boolean | undefined {
+    return this.caller.isScan;
   }
 
   /** Takes and returns the result of the call that has started the operation. */
@@ -34,19 +34,87 @@ class Completion implements StoreWaiter {
     this.finish(error === null);
     this.caller.storeDone(error);
   }
+
+  protected abstract finish(hasSucceeded: boolean): void;
+}
+
+class Read extends Completion {
+  private readonly object: EncryptedObject;
+  private readonly offset: number;
+  private readonly bytes: Uint8Array;
+
+  constructor(caller: StoreWaiter, object: EncryptedObject, offset: number, bytes: Uint8Array) {
+    super(caller);
+    this.object = object;
+    this.offset = offset;
+    this.bytes = bytes;
+  }
+
+  protected finish(hasSucceeded: boolean): void {
+    if (hasSucceeded) this.object.decrypt(this.offset, this.bytes);
+  }
+}
+
+class RangesRead extends Completion {
+  private readonly object: EncryptedObject;
+  private readonly ranges: readonly ObjectRange[];
+
+  constructor(caller: StoreWaiter, object: EncryptedObject, ranges: readonly ObjectRange[]) {
+    super(caller);
+    this.object = object;
+    this.ranges = ranges;
+  }
+
+  protected finish(hasSucceeded: boolean): void {
+    if (hasSucceeded) for (const { offset, bytes } of this.ranges) this.object.decrypt(offset, bytes);
+  }
+}
+
+/** Reads the sectors around an unaligned range, which starts `skipped` bytes into the first one. */
+class WidenedRead extends Completion {
+  readonly sectors: Uint8Array;
+  private readonly skipped: number;
+  private readonly into: Uint8Array;
+
+  constructor(caller: StoreWaiter, skipped: number, into: Uint8Array) {
+    super(caller);
+    this.sectors = buffers.take(roundUpToSectors(skipped + into.length));
+    this.skipped = skipped;
+    this.into = into;
+  }
+
+  protected finish(hasSucceeded: boolean): void {
+    if (hasSucceeded) this.into.set(this.sectors.subarray(this.skipped, this.skipped + this.into.length));
+    buffers.release(this.sectors);
+  }
+}
+
+class Write extends Completion {
+  readonly ciphertext: Uint8Array;
+
+  constructor(caller: StoreWaiter, ciphertext: Uint8Array) {
+    super(caller);
+    this.ciphertext = ciphertext;
+  }
+
+  protected finish(): void {
+    buffers.release(this.ciphertext);
+  }
 }
 
 export class EncryptedObject<Stored extends BlockObject = BlockObject> implements BlockObject, ObjectKey {
   readonly generation: Generation;
   readonly index: number;
   protected readonly stored: Stored;
+  protected readonly cipher: SectorCipher;
   // Unlike a `private` field, this appears in no log.
   readonly #key: Uint8Array;
 
-  constructor(stored: Stored, key: Uint8Array) {
+  constructor(stored: Stored, key: Uint8Array, cipher: SectorCipher) {
     this.generation = stored.generation;
     this.index = stored.index;
     this.stored = stored;
+    this.cipher = cipher;
     this.#key = key;
   }
 
@@ -61,48 +129,52 @@ export class EncryptedObject<Stored extends BlockObject = BlockObject> implement
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     if (into.length === 0) return this.stored.read(offset, into, waiter);
     if (!isSectorAligned(offset, into.length)) return this.readSurroundingSectors(offset, into, waiter);
-    const completion = new Completion(waiter, (hasSucceeded) => {
-      if (hasSucceeded) decryptSectors(this, offset, into);
-    });
-    return completion.started(this.stored.read(offset, into, completion));
+    const read = new Read(waiter, this, offset, into);
+    return read.started(this.stored.read(offset, into, read));
   }
 
   readRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
-    if (!ranges.every(hasWholeSectors))
-      return forEachRange(ranges, waiter, ({ offset, bytes }, each) => this.read(offset, bytes, each));
-    const completion = new Completion(waiter, (hasSucceeded) => {
-      if (hasSucceeded) for (const { offset, bytes } of ranges) decryptSectors(this, offset, bytes);
-    });
-    return completion.started(this.stored.readRanges(ranges, completion));
+    if (!ranges.every(hasWholeSectors)) return readEachRange(this, ranges, waiter);
+    const read = new RangesRead(waiter, this, ranges);
+    return read.started(this.stored.readRanges(ranges, read));
+  }
+
+  decrypt(offset: number, bytes: Uint8Array): void {
+    this.cipher.decryptSectors(this, offset, bytes);
   }
 
   private readSurroundingSectors(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     const skipped = offset % SECTOR_BYTES;
-    const sectors = buffers.take(Math.ceil((skipped + into.length) / SECTOR_BYTES) * SECTOR_BYTES);
-    const completion = new Completion(waiter, (hasSucceeded) => {
-      if (hasSucceeded) into.set(sectors.subarray(skipped, skipped + into.length));
-      buffers.release(sectors);
-    });
-    return completion.started(this.read(offset - skipped, sectors, completion));
+    const read = new WidenedRead(waiter, skipped, into);
+    return read.started(this.read(offset - skipped, read.sectors, read));
   }
 }
 
 export class WritableEncryptedObject extends EncryptedObject<WritableBlockObject> implements WritableBlockObject {
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    return this.change('create', offset, data, waiter);
+    if (!isSectorAligned(offset, data.length)) return refuseUnaligned(waiter);
+    const write = this.encrypt(offset, data, waiter);
+    return write.started(this.stored.create(offset, write.ciphertext, write));
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    return this.change('write', offset, data, waiter);
+    if (!isSectorAligned(offset, data.length)) return refuseUnaligned(waiter);
+    const write = this.encrypt(offset, data, waiter);
+    return write.started(this.stored.write(offset, write.ciphertext, write));
   }
 
   createRanges(plain: readonly ObjectRange[], waiter: StoreWaiter): boolean {
     if (!plain.every(hasWholeSectors)) return refuseUnaligned(waiter);
-    const ranges = plain.map(({ offset, bytes }) => ({ offset, bytes: this.encrypt(offset, bytes) }));
-    const completion = new Completion(waiter, () => {
-      for (const { bytes } of ranges) buffers.release(bytes);
-    });
-    return completion.started(this.stored.createRanges(ranges, completion));
+    const write = new Write(waiter, buffers.take(measureRanges(plain)));
+    const ranges: ObjectRange[] = [];
+    let end = 0;
+    for (const { offset, bytes } of plain) {
+      const ciphertext = write.ciphertext.subarray(end, end + bytes.length);
+      this.cipher.encryptSectors(this, offset, bytes, ciphertext);
+      ranges.push({ offset, bytes: ciphertext });
+      end += bytes.length;
+    }
+    return write.started(this.stored.createRanges(ranges, write));
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
@@ -117,17 +189,10 @@ export class WritableEncryptedObject extends EncryptedObject<WritableBlockObject
     return this.stored.fence(waiter);
   }
 
-  private change(method: 'create' | 'write', offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    if (!isSectorAligned(offset, data.length)) return refuseUnaligned(waiter);
-    const ciphertext = this.encrypt(offset, data);
-    const completion = new Completion(waiter, () => buffers.release(ciphertext));
-    return completion.started(this.stored[method](offset, ciphertext, completion));
-  }
-
-  private encrypt(offset: number, data: Uint8Array): Uint8Array {
+  private encrypt(offset: number, data: Uint8Array, waiter: StoreWaiter): Write {
     const ciphertext = data.length === 0 ? EMPTY : buffers.take(data.length);
-    encryptSectors(this, offset, data, ciphertext);
-    return ciphertext;
+    this.cipher.encryptSectors(this, offset, data, ciphertext);
+    return new Write(waiter, ciphertext);
   }
 }
 

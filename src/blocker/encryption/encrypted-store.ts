@@ -7,20 +7,35 @@
  * Invariant: ciphertext depends on the name in the store, never on its user, so clones share blocks as in a plain
  * store. Logs and status records pass unchanged: a caller must seal any journal record that has names or secrets.
  */
-import { ArchipelagoError, BoundedMap, type Generation, hex16, isZero, SECTOR_BYTES } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  BoundedMap,
+  BufferPool,
+  type Generation,
+  hex16,
+  isPageAligned,
+  isZero,
+  pageAlignedBytes,
+  SECTOR_BYTES,
+} from '../../base/index.ts';
 import type { MasterKey } from '../../crypto/master-key.ts';
 import type { BackupParts, PartName } from '../backup-parts.ts';
 import type { NodeStore, ObjectName, VolumeStore } from '../store.ts';
 import { storeCall } from '../store-call.ts';
 import { EncryptedObject, WritableEncryptedObject } from './encrypted-object.ts';
+import { installedCipher } from './native-xts.ts';
 import { overriding } from './overriding.ts';
-import { encryptSectors } from './xts.ts';
+import { type ObjectKey, roundUpToSectors, type SectorCipher } from './xts.ts';
 
 const CACHED_KEYS = 4096;
+const SPARE_BLOCK_BYTES = 32 << 20;
+
+const buffers = new BufferPool();
+const pageAlignedBuffers = new BufferPool(SPARE_BLOCK_BYTES, pageAlignedBytes);
 
 type KeyOf = (generation: Generation) => Uint8Array;
 
-export function encryptStore(store: NodeStore, master: MasterKey): NodeStore {
+export function encryptStore(store: NodeStore, master: MasterKey, xts = installedCipher().cipher): NodeStore {
   const keys = new BoundedMap<Generation, Uint8Array>(CACHED_KEYS);
   const keyOf: KeyOf = (generation) => keys.get(generation) ?? keys.set(generation, master.blockKey(generation));
   return overriding(store, {
@@ -30,22 +45,22 @@ export function encryptStore(store: NodeStore, master: MasterKey): NodeStore {
     },
     backups: sealParts(store.backups, master),
     immutableObject: (generation, index, reader) =>
-      new EncryptedObject(store.immutableObject(generation, index, reader), keyOf(generation)),
+      new EncryptedObject(store.immutableObject(generation, index, reader), keyOf(generation), xts),
     writeBlock: (generation, index, bytes) =>
-      store.writeBlock(generation, index, encryptBlock(keyOf(generation), index, bytes)),
-    restoreBlock: (name, bytes) => restoreBlock(store, keyOf(name.generation), name, bytes),
+      writeBlock(store, xts, { generation, index, key: keyOf(generation) }, bytes),
+    restoreBlock: (name, bytes) => restoreBlock(store, xts, keyOf(name.generation), name, bytes),
     readPage: async (generation, sequence) =>
       unseal(master, pageName(generation, sequence), await store.readPage(generation, sequence)),
     async takeOver(volume, epoch, clean) {
       const takeover = await store.takeOver(volume, epoch, clean);
-      return { ...takeover, store: encryptVolumeStore(takeover.store, master, keyOf) };
+      return { ...takeover, store: encryptVolumeStore(takeover.store, master, keyOf, xts) };
     },
   });
 }
 
-function encryptVolumeStore(store: VolumeStore, master: MasterKey, keyOf: KeyOf): VolumeStore {
+function encryptVolumeStore(store: VolumeStore, master: MasterKey, keyOf: KeyOf, xts: SectorCipher): VolumeStore {
   return overriding(store, {
-    object: (generation, index) => new WritableEncryptedObject(store.object(generation, index), keyOf(generation)),
+    object: (generation, index) => new WritableEncryptedObject(store.object(generation, index), keyOf(generation), xts),
     // A failed write may still arrive during its retry, and two ciphertexts must not be mixed.
     writePage: (generation, sequence, bytes) =>
       store.writePage(generation, sequence, master.encryptRepeatably(pageName(generation, sequence), bytes)),
@@ -72,20 +87,45 @@ function unseal(master: MasterKey, name: string, { buffer, byteOffset, length }:
   throw new ArchipelagoError('corrupt', `${name} fails its authentication`);
 }
 
-/** Pads the block with zeros to whole sectors. */
-function encryptBlock(key: Uint8Array, index: number, plaintext: Uint8Array): Buffer {
-  const block = Buffer.alloc(Math.ceil(plaintext.length / SECTOR_BYTES) * SECTOR_BYTES);
-  block.set(plaintext);
-  encryptSectors({ key, index }, 0, block, block);
-  return block;
+/** `block` has the length of `plaintext` in whole sectors. The padding is encrypted zeros. */
+function encryptBlock(xts: SectorCipher, object: ObjectKey, plaintext: Uint8Array, block: Uint8Array): void {
+  const wholeBytes = plaintext.length - (plaintext.length % SECTOR_BYTES);
+  xts.encryptSectors(object, 0, plaintext.subarray(0, wholeBytes), block.subarray(0, wholeBytes));
+  const last = block.subarray(wholeBytes).fill(0);
+  last.set(plaintext.subarray(wholeBytes));
+  xts.encryptSectors(object, wholeBytes, last, last);
+}
+
+async function writeBlock(
+  store: NodeStore,
+  xts: SectorCipher,
+  object: ObjectName & ObjectKey,
+  plaintext: Uint8Array,
+): Promise<void> {
+  // The alignment of the buffer decides whether the file store uses direct I/O.
+  const pool = isPageAligned(plaintext) ? pageAlignedBuffers : buffers;
+  const block = pool.take(roundUpToSectors(plaintext.length));
+  try {
+    encryptBlock(xts, object, plaintext, block);
+    await store.writeBlock(object.generation, object.index, block);
+  } finally {
+    pool.release(block);
+  }
 }
 
 /**
  * A sector of zeros keeps its ciphertext if that is intact, and otherwise becomes a hole. An intact sector thus never
  * changes, which a concurrent reader could see half done, and holes take no space afterwards.
  */
-async function restoreBlock(store: NodeStore, key: Uint8Array, name: ObjectName, plaintext: Uint8Array): Promise<void> {
-  const block = encryptBlock(key, name.index, plaintext);
+async function restoreBlock(
+  store: NodeStore,
+  xts: SectorCipher,
+  key: Uint8Array,
+  name: ObjectName,
+  plaintext: Uint8Array,
+): Promise<void> {
+  const block = Buffer.alloc(roundUpToSectors(plaintext.length));
+  encryptBlock(xts, { key, index: name.index }, plaintext, block);
   const stored = Buffer.alloc(block.length);
   store.evict?.(name);
   const object = store.immutableObject(name.generation, name.index);

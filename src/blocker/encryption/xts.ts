@@ -1,5 +1,6 @@
 /**
- * The encryption of block objects: AES-256-XTS in data units of 4 KiB.
+ * The encryption of block objects: AES-256-XTS in data units of 4 KiB. This portable version is the reference for
+ * `native/xts.c`, and its fallback.
  *
  * Terms: a sector has 512 bytes. The tweak of a unit is its number in the object and then the object's index, each in
  * 64 little-endian bits. A hole is a stored sector of zeros.
@@ -18,19 +19,29 @@ export interface ObjectKey {
   readonly index: number;
 }
 
+/** Both functions take whole sectors, which start at `offset` of the object. */
+export interface SectorCipher {
+  /** `into` has the length of `plaintext`, and may be the same buffer. */
+  encryptSectors(object: ObjectKey, offset: number, plaintext: Uint8Array, into: Uint8Array): void;
+  /** Decrypts in place. */
+  decryptSectors(object: ObjectKey, offset: number, bytes: Uint8Array): void;
+}
+
+export const portableCipher: SectorCipher = { encryptSectors, decryptSectors };
+
 export const isSectorAligned = (offset: number, length: number) =>
   offset % SECTOR_BYTES === 0 && length % SECTOR_BYTES === 0;
 
-/** `plaintext` has whole sectors from `offset` on. `into` has the same length, and may be the same buffer. */
-export function encryptSectors(object: ObjectKey, offset: number, plaintext: Uint8Array, into: Uint8Array): void {
+export const roundUpToSectors = (length: number) => Math.ceil(length / SECTOR_BYTES) * SECTOR_BYTES;
+
+function encryptSectors(object: ObjectKey, offset: number, plaintext: Uint8Array, into: Uint8Array): void {
   forEachUnit(object, offset, plaintext, (tweak, start, end, skipped) => {
     const cipher = createCipheriv('aes-256-xts', object.key, tweak);
     into.set(transform(cipher, plaintext.subarray(start, end), skipped), start);
   });
 }
 
-/** Decrypts whole sectors in place. */
-export function decryptSectors(object: ObjectKey, offset: number, bytes: Uint8Array): void {
+function decryptSectors(object: ObjectKey, offset: number, bytes: Uint8Array): void {
   forEachUnit(object, offset, bytes, (tweak, start, end, skipped) => {
     const part = bytes.subarray(start, end);
     if (isZero(part)) return;
@@ -55,7 +66,7 @@ function forEachUnit(
   for (let start = 0; start < length; ) {
     const skipped = (offset + start) % UNIT_BYTES;
     const end = Math.min(length, start + UNIT_BYTES - skipped);
-    tweak.writeUInt32LE(Math.floor((offset + start) / UNIT_BYTES));
+    tweak.writeUIntLE(Math.floor((offset + start) / UNIT_BYTES), 0, 6);
     visit(tweak, start, end, skipped);
     start = end;
   }

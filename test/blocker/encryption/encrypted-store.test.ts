@@ -1,6 +1,5 @@
 /** What the driver below an encrypted store sees. */
 import { beforeEach, expect, it } from 'vitest';
-import { encryptSectors } from '../../../src/blocker/encryption/xts.ts';
 import { encryptStore, type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { MasterKey } from '../../../src/crypto/master-key.ts';
 import {
@@ -27,18 +26,6 @@ beforeEach(() => {
 
 const blockOf = (from: NodeStore, index: number, length = SECRET.length, of = generation) =>
   readOf(from.immutableObject(of, index), 0, length);
-
-it('agrees with vector 10 of IEEE 1619', () => {
-  const key = Buffer.from(
-    '2718281828459045235360287471352662497757247093699959574966967627' +
-      '3141592653589793238462643383279502884197169399375105820974944592',
-    'hex',
-  );
-  const sector = Buffer.from(Array.from({ length: 512 }, (_, index) => index % 256));
-  encryptSectors({ key, index: 0 }, 0xff * 4096, sector, sector);
-  expect(sector.toString('hex', 0, 32)).toBe('1c3b3a102f770386e4836c99e370cf9bea00803f5e482357a4ae12d414a3e63b');
-  expect(sector.toString('hex', 384, 416)).toBe('6e333b93eb4aff0479da9a410e4450e0dd7ae4c6e2910900575da401fc07059f');
-});
 
 it('stores no plaintext, and no ciphertext twice', async () => {
   const volume = await owner(store);

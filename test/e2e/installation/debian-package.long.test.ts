@@ -6,6 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { checkInstalledDashboard } from '../../../chaos/process/dashboard.ts';
 import { leavesOf, usageOf } from '../../../scripts/package/command-tree.ts';
 import { lockedDependencies } from '../../../scripts/package/dependencies.ts';
+import { selectCipher } from '../../../src/blocker/encryption/native-xts.ts';
 import { loadReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
 import { makeProgram } from '../../../src/gateway/cli/program.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -48,8 +49,9 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
       expect(JSON.parse(readFileSync(join(home, path, 'package.json'), 'utf8')).version).toMatch(version);
       expect(copyright).toContain(`${path} ${version}`);
     }
-    expect(globSync('**/*.node', { cwd: home })).toHaveLength(3);
+    expect(globSync('**/*.node', { cwd: home })).toHaveLength(4);
     expect(() => loadReadHelper(home)).not.toThrow();
+    expect(selectCipher(home).fallbackReason).toBeNull();
   });
 
   it('serves the dashboard from its own files, with the licenses of its libraries', async () => {

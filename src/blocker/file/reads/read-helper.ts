@@ -1,9 +1,6 @@
 /** The TypeScript interface and the loader of the optional native read helper (`native/reads.c`). */
-import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { join } from 'node:path';
 import type { Log } from '../../../base/index.ts';
+import { describeAddonError, loadAddon } from '../../addon.ts';
 
 /** No function throws. A negative result is an errno. */
 export interface ReadHelper {
@@ -32,12 +29,7 @@ export interface ReadHelper {
 
 /** Loads the helper of the installation in `directory`. Throws if it is missing, stale or built for another system. */
 export function loadReadHelper(directory: string): ReadHelper {
-  const path = join(directory, 'build/archipelago_reads.node');
-  const source = readFileSync(join(directory, 'src/blocker/file/native/reads.c'));
-  // scripts/build-read-helper.sh compiles the same string into the helper.
-  const stamp = `sources-${createHash('sha256').update(source).digest('hex')}`;
-  if (!readFileSync(path).includes(stamp)) throw new Error(`${path} was built for another version`);
-  return createRequire(import.meta.url)(path) as ReadHelper;
+  return loadAddon(directory, 'src/blocker/file/native/reads.c', 'build/archipelago_reads.node');
 }
 
 /** Like `loadReadHelper`, but logs the error and returns null. */
@@ -45,7 +37,7 @@ export function findReadHelper(directory: string, log: Log): ReadHelper | null {
   try {
     return loadReadHelper(directory);
   } catch (error) {
-    const [reason] = (error as Error).message.split('\n');
+    const reason = describeAddonError(error);
     log.info({ reason }, 'the read helper is not used; `npm run build:read-helper` builds it');
     return null;
   }
