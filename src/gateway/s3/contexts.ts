@@ -76,8 +76,9 @@ export function checkOwner(request: S3Request, header: string, account: string):
 function valuesOf(request: S3Request, access: RouteAccess): core.ConditionValues {
   const values = conditionValuesOf(request, request.query);
   return (key) => {
-    // Only the request that creates a multipart upload has its ACL.
-    if (key === 's3:x-amz-acl' && request.query.has('uploadId')) return null;
+    // Only the request that creates a multipart upload has its ACL and its encryption.
+    const isOfCreation = key === 's3:x-amz-acl' || key === 's3:x-amz-server-side-encryption';
+    if (isOfCreation && request.query.has('uploadId')) return null;
     if (key !== 's3:x-amz-copy-source' || !('header' in access && access.header === COPY_SOURCE)) return values(key);
     // One source has many spellings, and a Deny must match all of them.
     return splitCopySource(headerOf(request, COPY_SOURCE)).path ?? undefined;

@@ -19,6 +19,7 @@ export const COPY_ROUTES = objectRoutes([
     operation: 'CopyObject',
     method: 'PUT',
     isConditional: true,
+    reportsEncryption: true,
     header: 'x-amz-copy-source',
     action: 'write',
     permission: 's3:PutObject',

@@ -18,6 +18,7 @@ const REPLACEABLE = [...STANDARD_HEADERS, 'content-type'];
 
 const DOWNLOAD = {
   parameters: ['partNumber', 'versionId', ...REPLACEABLE.map((name) => `response-${name}`)],
+  reportsEncryption: true,
   action: 'read',
   permission: 's3:GetObject',
   versionPermission: 's3:GetObjectVersion',

@@ -19,6 +19,7 @@ export const OBJECT_ROUTES = objectRoutes([
     operation: 'PutObject',
     method: 'PUT',
     isConditional: true,
+    reportsEncryption: true,
     action: 'write',
     permission: 's3:PutObject',
     mayDefer: ({ body, headers }) =>

@@ -30,6 +30,8 @@ interface Selector {
   readonly parameters?: readonly string[] | 'any';
   /** The change implements `If-Match` and `If-None-Match`. */
   readonly isConditional?: true;
+  /** On an encrypted store, a success has `x-amz-server-side-encryption`, and a change accepts that header. */
+  readonly reportsEncryption?: true;
 }
 
 /** What the router authorizes before it calls the handler. */

@@ -3,6 +3,7 @@
 import type { HttpRequest } from '../object-http/exchange.ts';
 import { ACL_ROUTES } from './acls.ts';
 import { BUCKET_ROUTES } from './buckets/buckets.ts';
+import { BUCKET_ENCRYPTION_ROUTES } from './buckets/encryption.ts';
 import { LISTING_ROUTES } from './buckets/listings.ts';
 import { MULTI_DELETE_ROUTES } from './buckets/multi-delete.ts';
 import { BUCKET_TAG_ROUTES } from './buckets/tagging.ts';
@@ -22,6 +23,7 @@ import type { Target } from './target.ts';
 export const ROUTES: readonly Route[] = [
   // One line for each feature.
   ACL_ROUTES,
+  BUCKET_ENCRYPTION_ROUTES,
   BUCKET_ROUTES,
   BUCKET_TAG_ROUTES,
   COPY_ROUTES,

@@ -14,7 +14,7 @@ import { errorResponse, S3Error } from './errors.ts';
 import type { Route, S3Request } from './request.ts';
 import { findRoute, ROUTES } from './routes.ts';
 import { bucketInHost, parseTarget, type Target } from './target.ts';
-import { notImplemented, refuseUnsupported } from './unsupported.ts';
+import { ENCRYPTION_ALGORITHM, ENCRYPTION_HEADER, notImplemented, refuseUnsupported } from './unsupported.ts';
 
 type RequestHead = Pick<HttpRequest, 'method' | 'url' | 'headers'>;
 
@@ -123,6 +123,12 @@ async function dispatch(request: S3Request): Promise<HttpResponse> {
   refuseUnsupported(request, route);
   // A request that differs from the signed one must change nothing.
   if (hasIgnoredBody(request)) await readDocument(request, MAX_IGNORED_BYTES);
+  const response = await runRoute(request, route);
+  if (!route.reportsEncryption || !request.core.data.isEncrypted || response.status >= 400) return response;
+  return { ...response, headers: { ...response.headers, [ENCRYPTION_HEADER]: ENCRYPTION_ALGORITHM } };
+}
+
+async function runRoute(request: S3Request, route: Route): Promise<HttpResponse> {
   if (route.action === null) return route.handle(request);
   // The level of the route says which names the resource has.
   const handle = route.handle as Extract<Route, { level: 'service' }>['handle'];

@@ -71,10 +71,17 @@ const DEFAULT_VALUES = new Map([['x-amz-storage-class', 'STANDARD']]);
 /** The only unimplemented headers that ask a download for something: decryption, or the rights of a session. */
 const REFUSED_IN_DOWNLOADS = /^x-amz-(server-side-encryption|security-token$|s3session-token$)/;
 
+export const ENCRYPTION_HEADER = 'x-amz-server-side-encryption';
+/** SSE-S3, which an encrypted store applies to every object. */
+export const ENCRYPTION_ALGORITHM = 'AES256';
+
+type RequestKind = 'download' | 'upload' | 'other';
+
 const isDownload = ({ level, method, subresource }: Route) =>
   level === 'object' && subresource === undefined && (method === 'GET' || method === 'HEAD');
 
 export function refuseUnsupported(request: S3Request, route: Route): void {
+  if (route.subresource === 'encryption' && !request.core.data.isEncrypted) throw notEncrypted(route.operation);
   for (const [name, value] of request.query)
     if (!isKnownParameter(route, name, value)) throw notImplemented(`the parameter ${name} for ${route.operation}`);
   // The fragment would replace the whole object or part.
@@ -83,17 +90,27 @@ export function refuseUnsupported(request: S3Request, route: Route): void {
   const isChange = request.method !== 'GET' && request.method !== 'HEAD';
   if (isChange && !route.isConditional && (request.headers['if-match'] ?? request.headers['if-none-match']))
     throw notImplemented(`conditions for ${route.operation}`);
-  refuseUnsupportedHeaders(request, isDownload(route));
+  refuseUnsupportedHeaders(request, isDownload(route) ? 'download' : route.reportsEncryption ? 'upload' : 'other');
 }
 
-export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers'>, inDownload = false): void {
+export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers' | 'core'>, kind: RequestKind): void {
   for (const name in request.headers) {
     if (!name.startsWith('x-amz-') || KNOWN_HEADERS.has(name) || name.startsWith('x-amz-meta-')) continue;
-    if (inDownload && !REFUSED_IN_DOWNLOADS.test(name)) continue;
+    if (kind === 'download' && !REFUSED_IN_DOWNLOADS.test(name)) continue;
     const value = headerOf(request, name);
-    if (value !== '' && value !== DEFAULT_VALUES.get(name)) throw notImplemented(`${name}: ${value}`);
+    if (name === ENCRYPTION_HEADER && value === ENCRYPTION_ALGORITHM) checkEncryptionHeader(request, kind);
+    else if (value !== '' && value !== DEFAULT_VALUES.get(name)) throw notImplemented(`${name}: ${value}`);
   }
 }
+
+function checkEncryptionHeader({ core }: Pick<S3Request, 'core'>, kind: RequestKind): void {
+  if (!core.data.isEncrypted) throw notEncrypted(`${ENCRYPTION_HEADER}: ${ENCRYPTION_ALGORITHM}`);
+  if (kind !== 'upload')
+    throw new S3Error('InvalidArgument', `Only an upload or a copy can have the header ${ENCRYPTION_HEADER}.`);
+}
+
+const notEncrypted = (what: string): S3Error =>
+  notImplemented(`${what}, because its store is not encrypted. That needs a cluster that was created with a key file`);
 
 function isKnownParameter(route: Route, name: string, value: string): boolean {
   const { subresource, parameters } = route;

@@ -74,6 +74,7 @@ export class ObjectData {
   readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
   readonly supports: FeatureCheck;
+  readonly isEncrypted: boolean;
   private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
   private readonly names: BlockIdAllocator;
@@ -82,6 +83,7 @@ export class ObjectData {
   constructor(options: ObjectDataOptions) {
     this.options = options;
     this.supports = options.supports;
+    this.isEncrypted = options.blockStore.cipher !== undefined;
     this.healer = new Healer(options);
     const spareReads = new SpareReads(options.clock, options.blockStore.kind === 'rados' ? SPARE_READS : 0);
     this.reader = new ContentReader({ ...options, spareReads }, (piece) => void this.healer.suspect(piece));

@@ -18,7 +18,8 @@ export async function putPolicy(context: ContainerContext, text: string): Promis
   enforce(context, 'administer', 's3:PutBucketPolicy');
   headersOf(context);
   const { account, container } = context.resource;
-  await checkPrincipals(parsePolicy(text, container), account, context.core.authentication);
+  const { data, authentication } = context.core;
+  await checkPrincipals(parsePolicy(text, container, data.isEncrypted), account, authentication);
   await putConfiguration(context, 'policy', text);
 }
 

@@ -29,6 +29,15 @@ export function checkApplicable(
   if (problems.length >= (effect === 'Deny' ? 1 : actions.length)) throw new InvalidPolicy(problems[0]);
 }
 
+/** A plain store refuses these requests. Its cluster may also have nodes of a version that cannot parse the names. */
+export function refuseEncryptionNames({ conditions }: Statement, actions: readonly PolicyAction[]): void {
+  const name =
+    actions.find(({ permissions }) => permissions.every((each) => each.endsWith('EncryptionConfiguration')))?.name ??
+    conditions.find(({ key }) => key === 's3:x-amz-server-side-encryption')?.key;
+  if (name === undefined) return;
+  throw new InvalidPolicy(`${quote(name)} is not supported, because the store is not encrypted.`);
+}
+
 function findProblem(action: PolicyAction, levels: Set<Level>, conditions: readonly Condition[], bucket: string) {
   let permissions = action.permissions.filter((permission) => levels.has(PERMISSIONS[permission].level));
   if (permissions.length === 0) {

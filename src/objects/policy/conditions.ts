@@ -14,6 +14,7 @@ const KEY_TYPES = {
   's3:x-amz-acl': 'string',
   's3:x-amz-copy-source': 'string',
   's3:x-amz-metadata-directive': 'string',
+  's3:x-amz-server-side-encryption': 'string',
 } as const;
 
 export const TAG_KEY = 's3:ExistingObjectTag/';
@@ -46,6 +47,7 @@ const isListingKey = (key: ConditionKey) => key === 's3:prefix' || key === 's3:d
 export function isKeyOf(key: ConditionKey, permission: BucketPermission): boolean {
   if (isListingKey(key)) return permission.startsWith('s3:ListBucket');
   if (key === 's3:x-amz-acl') return permission.startsWith('s3:Put');
+  if (key === 's3:x-amz-server-side-encryption') return permission === 's3:PutObject';
   return key.startsWith('aws:') || PERMISSIONS[permission].level === 'object';
 }
 

@@ -1,5 +1,5 @@
 /** Parses a bucket policy. Whatever is not implemented is refused, because ignoring it would change the meaning. */
-import { checkApplicable, RESOURCE_PREFIX } from './applicability.ts';
+import { checkApplicable, RESOURCE_PREFIX, refuseEncryptionNames } from './applicability.ts';
 import { parseConditions } from './conditions.ts';
 import {
   InvalidPolicy,
@@ -25,7 +25,7 @@ const LOWER_CASE_PERMISSIONS = (Object.keys(PERMISSIONS) as BucketPermission[]).
 type Compiler = (pattern: string) => Matcher;
 
 /** Throws `InvalidPolicy`. A new policy has a `bucket`, and each of its statements must be able to match there. */
-export function parsePolicy(text: string, bucket?: string): Policy {
+export function parsePolicy(text: string, bucket?: string, isEncrypted = false): Policy {
   const document = membersOf(parseDocument(text), 'The policy', ['Version', 'Id', 'Statement']);
   if (document.has('Version') && !VERSIONS.includes(document.get('Version')!))
     throw new InvalidPolicy(`Version must be ${VERSIONS.join(' or ')}.`);
@@ -34,7 +34,7 @@ export function parsePolicy(text: string, bucket?: string): Policy {
   if (statements.length > POLICY_LIMITS.statements)
     throw new InvalidPolicy(`A policy must not have more than ${POLICY_LIMITS.statements} statements.`);
   const compile = limitedCompiler();
-  return { statements: statements.map((statement) => parseStatement(statement, compile, bucket)) };
+  return { statements: statements.map((statement) => parseStatement(statement, compile, bucket, isEncrypted)) };
 }
 
 function limitedCompiler(): Compiler {
@@ -53,7 +53,7 @@ function checkLabel(members: Map<string, Json>, name: string): void {
   if (members.has(name) && typeof members.get(name) !== 'string') throw new InvalidPolicy(`${name} must be a string.`);
 }
 
-function parseStatement(value: Json, compile: Compiler, bucket: string | undefined): Statement {
+function parseStatement(value: Json, compile: Compiler, bucket: string | undefined, isEncrypted: boolean): Statement {
   const members = membersOf(value, 'A statement', ['Sid', 'Effect', 'Principal', 'Action', 'Resource', 'Condition']);
   checkLabel(members, 'Sid');
   const [effect, condition] = [members.get('Effect'), members.get('Condition')];
@@ -72,6 +72,7 @@ function parseStatement(value: Json, compile: Compiler, bucket: string | undefin
     patterns,
     conditions: condition === undefined ? [] : parseConditions(condition, compile, effect === 'Deny'),
   };
+  if (bucket !== undefined && !isEncrypted) refuseEncryptionNames(statement, actions);
   if (bucket !== undefined) checkApplicable(statement, actions, bucket);
   return statement;
 }

@@ -18,6 +18,7 @@ const READING: ReadonlySet<Permission> = new Set([
   's3:GetBucketRequestPayment',
   's3:GetBucketTagging',
   's3:GetBucketVersioning',
+  's3:GetEncryptionConfiguration',
   's3:GetLifecycleConfiguration',
   's3:GetObject',
   's3:GetObjectAttributes',

@@ -9,7 +9,6 @@ import { createHmac, createSecretKey, hash } from 'node:crypto';
 import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SSO_KEY } from '../../../src/base/index.ts';
-import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { eitherProtocol } from '../../../src/gateway/object-http/exchange.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
 import { TicketDownloads } from '../../../src/gateway/swift/tickets/downloads.ts';
@@ -18,6 +17,7 @@ import { s3KeysOf } from '../../../src/objects/auth/access-keys.ts';
 import type { CredentialService } from '../../../src/objects/auth/credential-service.ts';
 import { findKey } from '../../../src/objects/auth/user-keys.ts';
 import type { KeyRestriction } from '../../../src/objects/core/identity.ts';
+import { openEncryptedMemoryStore } from '../../support/encrypted-store.ts';
 import type { RequestHeaders } from '../swift/client.ts';
 import { Users } from '../swift/users.ts';
 import { newWorld, type World } from '../swift/world.ts';
@@ -91,7 +91,8 @@ export class Fixture {
   readonly clock = new ManualClock();
   readonly users = new Users(this.clock, (users) => keystoneTokens(users, this.clock));
   private readonly signOn = new SignOnSite(this.users, this.clock, () => this.world.swift);
-  private readonly blockStore = openMemoryStore();
+  /** Only an encrypted store has all routes. */
+  private readonly blockStore = openEncryptedMemoryStore();
   private readonly tokens: Partial<Record<Caller, RequestHeaders>> = {};
   private readonly signatures = new Map<string, RequestHeaders>();
   private readonly s3Keys: Partial<Record<Caller, ReturnType<Users['s3Keys']>>> = {};

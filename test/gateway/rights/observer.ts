@@ -47,6 +47,9 @@ const DISCLOSURES = Object.entries({
   GetBucketTagging: /bucket-tag/,
   GetBucketVersioning: /<VersioningConfiguration/,
   GetAccelerateConfiguration: /<AccelerateConfiguration/,
+  GetEncryptionConfiguration: /<SSEAlgorithm>/,
+  // It stores nothing, so its only effect is the response without an error.
+  PutEncryptionConfiguration: /^(PUT|DELETE) \S+\?encryption\n(?!.*<Error>)/s,
   GetLifecycleConfiguration: /<LifecycleConfiguration|"lifecycleRules"/,
   owner: /account-key|group-member/,
   'list-buckets': /<Name>empty<|"empty"|^empty$|container-count":[2-9]/m,

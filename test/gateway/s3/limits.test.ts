@@ -1,12 +1,14 @@
 /** The limits on what a tenant creates, and on what a gateway reads. */
 import { describe, expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import { ROUTES } from '../../../src/gateway/s3/routes.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../../src/objects/core/limits.ts';
 import { type AccountLimits, quotaStatus } from '../../../src/objects/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { settle, TestClock } from '../../objects/support.ts';
+import { openEncryptedMemoryStore } from '../../support/encrypted-store.ts';
 import { allow, raw, setPolicy, statusOf, USERS } from './access.ts';
 import { type S3World, s3World } from './world.ts';
 
@@ -130,7 +132,7 @@ describe('the body of a request', () => {
   }
 
   it('is not read for a client without rights, in any protocol', async () => {
-    const world = await s3World();
+    const world = await s3World(systemClock, { blockStore: openEncryptedMemoryStore() });
     await raw(world, 'anna', 'PUT /bucket');
     const refused = { status: 403, wasBodyRead: false };
     for (const { method, level, subresource = '', action, operation } of ROUTES) {

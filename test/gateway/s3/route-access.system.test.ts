@@ -1,9 +1,11 @@
 /** Every route of the route table, against every kind of client. */
 import { hash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import { systemClock } from '../../../src/daemon/clock.ts';
 import type { Route } from '../../../src/gateway/s3/request.ts';
 import { ROUTES } from '../../../src/gateway/s3/routes.ts';
 import { isBucketPermission, managesPolicy, PERMISSIONS } from '../../../src/objects/policy/permissions.ts';
+import { openEncryptedMemoryStore } from '../../support/encrypted-store.ts';
 import { allow, type Caller, deny, raw, setPolicy, store, USERS } from './access.ts';
 import { type S3World, s3World } from './world.ts';
 
@@ -13,6 +15,7 @@ const TAGS = '<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet><
 /** A route without a valid body here is still tested, up to the point where it reads its body. */
 const BODIES: Readonly<Record<string, string>> = {
   PutBucketAcl: '<AccessControlPolicy/>',
+  PutBucketEncryption: '<ServerSideEncryptionConfiguration><Rule/></ServerSideEncryptionConfiguration>',
   PutBucketPolicy: JSON.stringify({ Statement: allow('nobody', 'GetObject') }),
   PutBucketTagging: TAGS,
   PutBucketVersioning: '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>',
@@ -21,9 +24,9 @@ const BODIES: Readonly<Record<string, string>> = {
   PutObjectTagging: TAGS,
 };
 
-/** The source of a copy is public, so that only the target is tested. */
+/** The source of a copy is public, so that only the target is tested. Only an encrypted store has all routes. */
 async function prepare(): Promise<S3World> {
-  const world = await s3World();
+  const world = await s3World(systemClock, { blockStore: openEncryptedMemoryStore() });
   await store(world, 'key');
   await raw(world, 'anna', 'PUT /bucket/source', { headers: { 'x-amz-acl': 'public-read' }, body: 'source' });
   return world;

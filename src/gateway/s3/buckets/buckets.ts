@@ -95,7 +95,7 @@ export const BUCKET_ROUTES: readonly Route[] = [
 ];
 
 /** Returns null for a virtual bucket. */
-function recordOf(context: core.ContainerContext): core.ContainerRecord | null {
+export function recordOf(context: core.ContainerContext): core.ContainerRecord | null {
   const { container } = context.found;
   if (container === null && !core.isVirtual(context.core, context.resource)) throw new S3Error('NoSuchBucket');
   return container;

@@ -20,7 +20,14 @@ import { ANY_SIZE, enforcePolicy, parsePolicy, withinRange } from './policy.ts';
 type Fields = Form['fields'];
 
 export const FORM_ROUTES: readonly Route[] = [
-  { operation: 'PostObject', method: 'POST', level: 'bucket', action: null, handle: postObject },
+  {
+    operation: 'PostObject',
+    method: 'POST',
+    level: 'bucket',
+    action: null,
+    reportsEncryption: true,
+    handle: postObject,
+  },
 ];
 
 /** The headers of a PUT that have another name in a form. */
@@ -53,7 +60,7 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   const policy = encodedPolicy === undefined ? null : parsePolicy(encodedPolicy);
   if (policy !== null) enforcePolicy(policy, fields, received.core.clock.wallMs());
   const headers = headersOf(fields);
-  refuseUnsupportedHeaders({ headers });
+  refuseUnsupportedHeaders({ headers, core: received.core }, 'upload');
   const request = { ...received, ...caller, key, headers: conditionHeaders(received.headers, headers) };
   const context = (await openContext(request, { action: 'write', permission: 's3:PutObject' })) as core.ObjectContext;
   const body = openEmbeddedBody(withinRange(form.file, policy ?? ANY_SIZE), headers);

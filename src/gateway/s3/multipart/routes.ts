@@ -5,7 +5,7 @@ import { listParts, listUploads } from './listings.ts';
 import { getObjectAttributes } from './object-attributes.ts';
 import { abortUpload, copyPart, createUpload, uploadPart } from './uploads.ts';
 
-const WRITE = { action: 'write', permission: 's3:PutObject' } as const;
+const WRITE = { action: 'write', permission: 's3:PutObject', reportsEncryption: true } as const;
 const PART = { ...WRITE, method: 'PUT', subresource: 'uploadId', parameters: ['partNumber'] } as const;
 
 export const MULTIPART_ROUTES = [
