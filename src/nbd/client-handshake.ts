@@ -10,6 +10,8 @@ const MAX_OPTION_REPLY_BYTES = 64 * 1024;
 const MAX_OPTION_REPLIES = 1000;
 /** The protocol allows a lower maximum payload only for a smaller export. */
 const MIN_PAYLOAD_BYTES = 512;
+/** The protocol's limit for the minimum block size. */
+const MAX_MIN_BLOCK_BYTES = 64 * 1024;
 
 /** The export's properties and the negotiated features. */
 export interface ExportInfo {
@@ -103,7 +105,7 @@ async function go(
     if (info === nbd.INFO_EXPORT && data.length >= 12)
       found = { sizeBytes: nbd.getUint64(viewOf(data), 2), flags: data.readUInt16BE(10) };
     if (info === nbd.INFO_BLOCK_SIZE && data.length >= 14) {
-      minBlockBytes = data.readUInt32BE(2);
+      minBlockBytes = Math.min(data.readUInt32BE(2), MAX_MIN_BLOCK_BYTES) || 1;
       maxPayloadBytes = Math.min(data.readUInt32BE(10), nbd.MAX_PAYLOAD_BYTES);
     }
   }

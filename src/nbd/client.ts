@@ -1,11 +1,12 @@
 /**
  * An NBD client for import and export. It keeps many requests in flight, each as a promise, and is not meant for hot
- * paths. Requests above the server's maximum size are split.
+ * paths. Requests above the server's maximum size are split, and writes may have any alignment.
  */
 import type { Socket } from 'node:net';
 import { ArchipelagoError, EMPTY, SECTOR_BYTES } from '../base/index.ts';
 import { type ExportInfo, negotiate } from './client-handshake.ts';
 import { tlsOptionsOf } from './client-tls.ts';
+import { type AlignedExport, PartialBlocks } from './partial-blocks.ts';
 import * as nbd from './protocol.ts';
 import { SocketReader } from './socket-reader.ts';
 import { type NbdTarget, parseNbdUri } from './uri.ts';
@@ -50,6 +51,7 @@ export class NbdClient {
   private readonly reader: SocketReader;
   private readonly where: string;
   private readonly pending = new Map<number, Pending>();
+  private readonly partialBlocks = new PartialBlocks();
   private nextCookie = 1;
   private broken: ArchipelagoError | null = null;
 
@@ -97,32 +99,16 @@ export class NbdClient {
   }
 
   /** With `fua`, the data is durable when the promise resolves. */
-  async write(offsetBytes: number, data: Uint8Array, options: { fua?: boolean } = {}): Promise<void> {
-    const flags = this.fuaFlag(options.fua);
-    await this.inParts(offsetBytes, data.length, this.info.maxPayloadBytes, (offset, length) => {
-      const at = offset - offsetBytes;
-      return this.request(nbd.CMD_WRITE, flags, offset, length, data.subarray(at, at + length));
-    });
-    if (options.fua === true && flags === 0) await this.flush();
+  write(offsetBytes: number, data: Uint8Array, options: { fua?: boolean } = {}): Promise<void> {
+    return this.change(offsetBytes, data.length, data, options.fua);
   }
 
   /** Makes a range read as zeros. The server may deallocate it. */
-  async zero(offsetBytes: number, lengthBytes: number, options: { fua?: boolean } = {}): Promise<void> {
-    if (!this.offers(nbd.TRANSMIT_SEND_WRITE_ZEROES)) {
-      const zeros = Buffer.alloc(Math.min(lengthBytes, 1024 * 1024));
-      for (let at = 0; at < lengthBytes; at += zeros.length) {
-        await this.write(offsetBytes + at, zeros.subarray(0, Math.min(zeros.length, lengthBytes - at)), options);
-      }
-      return;
-    }
-    const flags = this.fuaFlag(options.fua);
-    await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) => {
-      return this.request(nbd.CMD_WRITE_ZEROES, flags, offset, length, EMPTY);
-    });
-    if (options.fua === true && flags === 0) await this.flush();
+  zero(offsetBytes: number, lengthBytes: number, options: { fua?: boolean } = {}): Promise<void> {
+    return this.change(offsetBytes, lengthBytes, null, options.fua);
   }
 
-  /** Discards a range. Does nothing if the server does not support trim. */
+  /** Discards a range, which must be aligned to the minimum block size. Does nothing if the server lacks trim. */
   async trim(offsetBytes: number, lengthBytes: number): Promise<void> {
     if (!this.offers(nbd.TRANSMIT_SEND_TRIM)) return;
     await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) =>
@@ -161,6 +147,37 @@ export class NbdClient {
 
   private fuaFlag(fua: boolean | undefined): number {
     return fua === true && this.offers(nbd.TRANSMIT_SEND_FUA) ? nbd.CMD_FLAG_FUA : 0;
+  }
+
+  /** `data` is null for zeros. */
+  private async change(offsetBytes: number, lengthBytes: number, data: Uint8Array | null, fua = false): Promise<void> {
+    const flags = this.fuaFlag(fua);
+    const aligned: AlignedExport = {
+      sizeBytes: this.sizeBytes,
+      blockBytes: this.info.minBlockBytes,
+      read: (offset, length) => this.read(offset, length),
+      change: (offset, length, part) =>
+        part === null ? this.sendZeros(offset, length, flags) : this.sendData(offset, part, flags),
+    };
+    await this.partialBlocks.change(aligned, offsetBytes, lengthBytes, data);
+    if (fua && flags === 0) await this.flush();
+  }
+
+  private sendData(offsetBytes: number, data: Uint8Array, flags: number): Promise<void> {
+    return this.inParts(offsetBytes, data.length, this.info.maxPayloadBytes, (offset, length) => {
+      const at = offset - offsetBytes;
+      return this.request(nbd.CMD_WRITE, flags, offset, length, data.subarray(at, at + length));
+    });
+  }
+
+  private async sendZeros(offsetBytes: number, lengthBytes: number, flags: number): Promise<void> {
+    if (this.offers(nbd.TRANSMIT_SEND_WRITE_ZEROES))
+      return this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) =>
+        this.request(nbd.CMD_WRITE_ZEROES, flags, offset, length, EMPTY),
+      );
+    const zeros = Buffer.alloc(Math.min(lengthBytes, 1024 * 1024));
+    for (let at = 0; at < lengthBytes; at += zeros.length)
+      await this.sendData(offsetBytes + at, zeros.subarray(0, Math.min(zeros.length, lengthBytes - at)), flags);
   }
 
   private async inParts(

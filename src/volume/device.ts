@@ -31,7 +31,7 @@ export function changes(kind: IoKind): boolean {
 export abstract class VolumeIo {
   /** The device may turn a write of only zeros into `IO_ZERO`. */
   kind: IoKind = IO_READ;
-  /** In bytes; any alignment. */
+  /** In bytes. A change must be aligned to the device's `minBlockBytes`; a read may have any alignment. */
   offset = 0;
   /** In bytes; equals `data.byteLength` for reads and writes. */
   length = 0;
@@ -123,6 +123,8 @@ export const MAX_EXTENTS = 4096;
 export interface DeviceDescription {
   readonly sizeBytes: number;
   readonly readOnly: boolean;
+  /** The alignment of the offset and the length of every change. */
+  readonly minBlockBytes: number;
 }
 
 /** The state of an attached client that must outlive the process that serves it. */
@@ -140,7 +142,10 @@ export interface Device extends DeviceDescription {
   readonly blockSizeBytes: number;
   /** True while requests are waiting because of the volume's I/O limits. */
   readonly isThrottled?: boolean;
-  /** Rejects an I/O through `done(error)`: `invalid-argument` past the end, `read-only` for a change to a snapshot. */
+  /**
+   * Rejects an I/O through `done(error)`: `invalid-argument` past the end or for an unaligned change, `read-only` for a
+   * change to a snapshot.
+   */
   submit(io: VolumeIo): void;
   /**
    * Returns at most `maxExtents` extents from `offsetBytes` on, which cover at least one byte and at most

@@ -5,6 +5,7 @@ import {
   nextTurn,
   type PageRef,
   REMOVING_LABEL,
+  SECTOR_BYTES,
   settleAll,
   type VolumeId,
 } from '../base/index.ts';
@@ -201,7 +202,7 @@ export class Volumes implements DeviceDirectory {
       throw error;
     }
     this.context.meter?.attached(record.id);
-    return new VolumeDevice(volume, attachedEpoch, this.context.meter ?? null, this.loads);
+    return new VolumeDevice(volume, attachedEpoch, this.context, this.loads);
   }
 
   reattach({ volumeId, toldOf: reportedEpoch }: Attachment): Device {
@@ -211,7 +212,7 @@ export class Volumes implements DeviceDirectory {
     const volume = this.volumeById(volumeId);
     if (!volume) throw new ArchipelagoError('not-found', `volume ${volumeId} was removed`);
     volume.clientsChanged(1);
-    return new VolumeDevice(volume, volume.record.epoch, this.context.meter ?? null, this.loads, reportedEpoch);
+    return new VolumeDevice(volume, volume.record.epoch, this.context, this.loads, reportedEpoch);
   }
 
   /** Makes the completed writes of all volumes durable. One failure does not stop the other flushes. */
@@ -239,7 +240,11 @@ export class Volumes implements DeviceDirectory {
 
   describe(name: string): DeviceDescription {
     const { sizeBytes, kind, replaced } = this.usable(name);
-    return { sizeBytes, readOnly: kind === 'snapshot' || replaced !== undefined };
+    return {
+      sizeBytes,
+      readOnly: kind === 'snapshot' || replaced !== undefined,
+      minBlockBytes: minBlockOf(this.context),
+    };
   }
 
   private usable(name: string): VolumeRecord {
@@ -254,9 +259,8 @@ export class Volumes implements DeviceDirectory {
   private attachSnapshot(record: VolumeRecord): Device {
     const opened = this.openSnapshot(record);
     opened.clients++;
-    const { meter = null } = this.context;
     const counters = this.loads.attach(record.id);
-    return new SnapshotDevice(record, opened, meter, counters, () => {
+    return new SnapshotDevice(record, opened, this.context, counters, () => {
       this.loads.detach(counters);
       opened.clients--;
       if (opened.clients > 0) return;
@@ -555,6 +559,18 @@ function withinBounds(io: VolumeIo, sizeBytes: number): boolean {
   return false;
 }
 
+/** An encrypted store changes only whole sectors. */
+const minBlockOf = ({ blockStore }: VolumeContext) => (blockStore.cipher === undefined ? 1 : SECTOR_BYTES);
+
+/** The store's own refusal would come too late: after the journal, or after other parts of the I/O. */
+function isAligned(io: VolumeIo, minBlockBytes: number): boolean {
+  if (minBlockBytes === 1 || (io.offset % minBlockBytes === 0 && io.length % minBlockBytes === 0)) return true;
+  const change = `a change of ${io.length} bytes at ${io.offset}`;
+  const message = `${change} is not aligned to ${minBlockBytes} bytes, the minimum block size on an encrypted store`;
+  io.done(new ArchipelagoError('invalid-argument', message));
+  return false;
+}
+
 /** Records a failure, except that of a comparison, which also fails if its base is removed meanwhile. */
 function metered(extents: Promise<Extent[]>, base: PageRef | null | undefined, meter: IoMeter | null, id: VolumeId) {
   if (base !== undefined) return extents;
@@ -566,6 +582,7 @@ function metered(extents: Promise<Extent[]>, base: PageRef | null | undefined, m
 
 class VolumeDevice implements Device {
   readonly readOnly: boolean;
+  readonly minBlockBytes: number;
   private readonly volume: Volume;
   private readonly attachedEpoch: Epoch;
   private readonly flushes: ClientFlushes;
@@ -575,10 +592,11 @@ class VolumeDevice implements Device {
   private writes = false;
   private closed = false;
 
-  constructor(volume: Volume, attachedEpoch: Epoch, meter: IoMeter | null, loads: VolumeLoads, reportedEpoch?: Epoch) {
+  constructor(volume: Volume, attachedEpoch: Epoch, context: VolumeContext, loads: VolumeLoads, reportedEpoch?: Epoch) {
     this.readOnly = volume.record.replaced !== undefined;
+    this.minBlockBytes = minBlockOf(context);
     this.volume = volume;
-    this.meter = meter;
+    this.meter = context.meter ?? null;
     this.loads = loads;
     this.counters = loads.attach(volume.record.id);
     this.flushes = new ClientFlushes(volume, reportedEpoch);
@@ -608,7 +626,10 @@ class VolumeDevice implements Device {
   submit(io: VolumeIo): void {
     this.meter?.began(io, this.counters);
     if (!withinBounds(io, this.volume.record.sizeBytes)) return;
-    if (!this.writes && changes(io.kind)) this.writes = this.volume.clientWrites(this.attachedEpoch);
+    if (changes(io.kind)) {
+      if (!isAligned(io, this.minBlockBytes)) return;
+      this.writes ||= this.volume.clientWrites(this.attachedEpoch);
+    }
     if (io.kind === IO_FLUSH) this.flushes.submit(io);
     else this.volume.admission.submit(io);
   }
@@ -631,6 +652,7 @@ class SnapshotDevice implements Device {
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
   readonly readOnly = true;
+  readonly minBlockBytes: number;
   private readonly name: string;
   private readonly opened: OpenSnapshot;
   private readonly meter: IoMeter | null;
@@ -640,7 +662,7 @@ class SnapshotDevice implements Device {
   constructor(
     record: VolumeRecord,
     opened: OpenSnapshot,
-    meter: IoMeter | null,
+    context: VolumeContext,
     counters: VolumeCounters,
     release: () => void,
   ) {
@@ -648,8 +670,9 @@ class SnapshotDevice implements Device {
     this.volumeId = record.id;
     this.sizeBytes = record.sizeBytes;
     this.blockSizeBytes = record.blockSizeBytes;
+    this.minBlockBytes = minBlockOf(context);
     this.opened = opened;
-    this.meter = meter;
+    this.meter = context.meter ?? null;
     this.counters = counters;
     this.release = release;
   }

@@ -208,3 +208,22 @@ it('device errors are returned with their code and message', async () => {
   volume.failure = null;
   await client.write(0, Buffer.alloc(1));
 });
+
+it('changes ranges of any alignment, also concurrently, on an export with a minimum block size', async () => {
+  const volume = new RamVolume(16 * 1024, { minBlockBytes: 512, schedule: (run) => setImmediate(run) });
+  const expected = noise(volume.bytes.length, 1);
+  volume.bytes.set(expected);
+  const { path } = await serve({ disk: volume });
+  const client = await NbdClient.connect({ socket: path, exportName: 'disk' });
+  const bounds = [1, 7, 9, 512, 600, 1100, 3000, 3072, 4096, 5000, 9000, 16_383, 16_384];
+  const changes = bounds.slice(1).map((end, index) => {
+    const start = bounds[index]!;
+    const data = index % 3 === 2 ? null : noise(end + 4, index).subarray(start, end);
+    expected.fill(data ?? 0, start, end);
+    return data === null ? client.zero(start, end - start) : client.write(start, data);
+  });
+  await Promise.all(changes);
+  expect(expected.equals(volume.bytes)).toBe(true);
+  await expect(client.write(16_380, Buffer.alloc(5))).rejects.toMatchObject({ code: 'no-space' });
+  await client.close();
+});

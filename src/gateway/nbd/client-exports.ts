@@ -102,10 +102,10 @@ export class ClientExports {
     const name = volumeOf(exportName);
     if (isGuestExport(exportName)) await this.checkGuestExport(name);
     const entry = this.client === null ? null : await this.registry.current(() => this.find(name));
-    const { sizeBytes, readOnly } = await this.directory.describe(entry === null ? name : this.addressOf(entry));
+    const description = await this.directory.describe(entry === null ? name : this.addressOf(entry));
     const refusal = this.outdatedError(this.idOf(name), exportName);
     if (refusal) throw refusal;
-    return { sizeBytes, readOnly: readOnly || (entry !== null && this.accessTo(entry.id) !== 'write') };
+    return entry !== null && this.accessTo(entry.id) !== 'write' ? { ...description, readOnly: true } : description;
   }
 
   async attach(exportName: string): Promise<Device> {

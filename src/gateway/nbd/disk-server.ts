@@ -44,6 +44,7 @@ function deviceOf(disk: ImmutableDisk, { name, onReadError }: DiskServerOptions)
     readOnly: true,
     sizeBytes: disk.sizeBytes,
     blockSizeBytes: SECTOR_BYTES,
+    minBlockBytes: 1,
     submit(io) {
       const fail = (cause: unknown) => {
         const error = ArchipelagoError.from(cause, `reading ${name}`);

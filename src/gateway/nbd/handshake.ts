@@ -32,7 +32,6 @@ import {
 
 /** A longer option closes the connection. */
 const MAX_SKIPPED_OPTION_BYTES = 1024 * 1024;
-const MIN_BLOCK_BYTES = 1;
 const PREFERRED_BLOCK_BYTES = 4096;
 const EXPORT_NAME_PADDING_BYTES = 124;
 
@@ -245,7 +244,7 @@ export class Handshake {
     }
     const sizes = new DataView(new ArrayBuffer(14));
     sizes.setUint16(0, nbd.INFO_BLOCK_SIZE);
-    sizes.setUint32(2, MIN_BLOCK_BYTES);
+    sizes.setUint32(2, description.minBlockBytes);
     sizes.setUint32(6, PREFERRED_BLOCK_BYTES);
     sizes.setUint32(10, nbd.MAX_PAYLOAD_BYTES);
     this.reply(option, nbd.REP_INFO, new Uint8Array(sizes.buffer));

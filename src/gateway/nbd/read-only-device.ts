@@ -7,6 +7,7 @@ export function readOnlyDevice(device: Device): Device {
     readOnly: true,
     volumeId: device.volumeId,
     blockSizeBytes: device.blockSizeBytes,
+    minBlockBytes: device.minBlockBytes,
     get sizeBytes() {
       return device.sizeBytes;
     },

@@ -18,6 +18,7 @@ const PIECE_BYTES = 64 * 1024;
 
 export interface RamDeviceOptions {
   readonly readOnly?: boolean;
+  readonly minBlockBytes?: number;
   /** Schedules the execution and completion of an I/O: within `submit`, or whenever this calls its callback. */
   readonly schedule?: (run: () => void) => void;
 }
@@ -26,6 +27,7 @@ export interface RamDeviceOptions {
 export class RamVolume {
   bytes: Uint8Array;
   readonly readOnly: boolean;
+  readonly minBlockBytes: number;
   readonly schedule: ((run: () => void) => void) | null;
   attached = 0;
   /** The I/O in flight at the devices. */
@@ -44,6 +46,7 @@ export class RamVolume {
     this.bytes = new Uint8Array(sizeBytes);
     this.allocated = new Uint8Array(Math.ceil(sizeBytes / PIECE_BYTES));
     this.readOnly = options.readOnly ?? false;
+    this.minBlockBytes = options.minBlockBytes ?? 1;
     this.schedule = options.schedule ?? null;
   }
 
@@ -61,6 +64,8 @@ export class RamVolume {
       return null;
     }
     if (this.readOnly) return new ArchipelagoError('read-only', 'a snapshot');
+    if (offset % this.minBlockBytes || length % this.minBlockBytes)
+      return new ArchipelagoError('invalid-argument', 'not aligned');
     if (kind === IO_WRITE) {
       this.bytes.set(io.data, offset);
       this.allocated.fill(1, Math.floor(offset / PIECE_BYTES), Math.ceil((offset + length) / PIECE_BYTES));
@@ -121,6 +126,10 @@ class RamDevice implements Device {
     return this.volume.readOnly;
   }
 
+  get minBlockBytes(): number {
+    return this.volume.minBlockBytes;
+  }
+
   submit(io: VolumeIo): void {
     if (this.closed) throw new Error('I/O on a closed device');
     this.volume.submitted++;
@@ -169,8 +178,8 @@ export class RamDirectory implements DeviceDirectory {
   }
 
   describe(name: string): DeviceDescription {
-    const { bytes, readOnly } = this.volume(name);
-    return { sizeBytes: bytes.length, readOnly };
+    const { bytes, readOnly, minBlockBytes } = this.volume(name);
+    return { sizeBytes: bytes.length, readOnly, minBlockBytes };
   }
 
   private volume(name: string): RamVolume {
