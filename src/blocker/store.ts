@@ -22,6 +22,7 @@
  */
 import type { ArchipelagoError, Epoch, Generation, PinnedDirectory, VolumeId } from '../base/index.ts';
 import type { BackupParts } from './backup-parts.ts';
+import type { StoreKeys } from './encryption/store-keys.ts';
 import type { SpaceMeter } from './space-meter.ts';
 import type { UploadGate } from './upload-gate.ts';
 
@@ -371,6 +372,8 @@ export interface NodeStore extends BlockStore, StatusRecordStore {
   /** The directory of a `file` store. Writes wait while it is displaced. */
   readonly pin?: PinnedDirectory | undefined;
   readonly diskCache?: DiskCacheControl | undefined;
+  /** The key slots of an encrypted store. */
+  readonly keys?: StoreKeys | undefined;
 }
 
 /** The part of a store's reserve that depends on the object index. */

@@ -4,22 +4,29 @@
  *
  *     {"format":"archipelago-store","version":1,"clusterId":"…"}
  *     {"format":"archipelago-store","version":2,"clusterId":"…","incarnation":3}
+ *     {"format":"archipelago-store","version":3,"clusterId":"…","incarnation":0,"keyId":"…"}
  *
- * Version 2 was introduced with incarnations, so that releases without them refuse a store that has one.
+ * A store has the lowest version that can describe it, so that exactly those releases refuse it that lack incarnations
+ * (version 2) or encryption (version 3).
  */
 import { ArchipelagoError } from '../base/index.ts';
 
-const VERSION = 2;
+const VERSION = 3;
+const KEY_ID = /^[0-9a-f]{16}$/;
 
 export interface Superblock {
   readonly clusterId: string;
   /** How many times the cluster has been recovered from an incomplete registry. */
   readonly incarnation: number;
+  /** The id of the store key. Absent in a plain store. */
+  readonly keyId?: string | undefined;
 }
 
-export function encodeSuperblock(format: string, { clusterId, incarnation }: Superblock): Uint8Array {
+export function encodeSuperblock(format: string, { clusterId, incarnation, keyId }: Superblock): Uint8Array {
   const content =
-    incarnation === 0 ? { format, version: 1, clusterId } : { format, version: VERSION, clusterId, incarnation };
+    incarnation === 0 && keyId === undefined
+      ? { format, version: 1, clusterId }
+      : { format, version: keyId === undefined ? 2 : VERSION, clusterId, incarnation, keyId };
   return Buffer.from(`${JSON.stringify(content)}\n`);
 }
 
@@ -49,15 +56,18 @@ export function decodeSuperblock(
       hint: 'point this node at the store of its own cluster',
     });
   }
-  const { incarnation = 0 } = found;
+  const { incarnation = 0, keyId } = found;
   if (typeof found.clusterId !== 'string' || !Number.isSafeInteger(incarnation)) throw damaged(place, null);
-  return { clusterId: found.clusterId, incarnation: incarnation as number };
+  const plain = { clusterId: found.clusterId, incarnation: incarnation as number };
+  if (found.version < VERSION && keyId === undefined) return plain;
+  if (found.version < VERSION || typeof keyId !== 'string' || !KEY_ID.test(keyId)) throw damaged(place, null);
+  return { ...plain, keyId };
 }
 
 function parse(
   bytes: Uint8Array,
   place: string,
-): Partial<Record<'format' | 'version' | 'clusterId' | 'incarnation', unknown>> | null {
+): Partial<Record<'format' | 'version' | keyof Superblock, unknown>> | null {
   try {
     return JSON.parse(Buffer.from(bytes).toString()) as ReturnType<typeof parse>;
   } catch (error) {

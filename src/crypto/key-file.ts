@@ -36,13 +36,17 @@ export function parseKey(content: Buffer, what: string): Buffer {
 }
 
 /** Repetitions and runs such as `1234` add nothing to a key. No rule can recognize a long but well-known phrase. */
-export function weakKeyWarnings(key: Buffer): string[] {
+export function isWeakKey(key: Buffer): boolean {
   const codes = isUtf8(key) ? Array.from(key.toString().toLowerCase(), (each) => each.codePointAt(0)!) : [...key];
   const pairs = codes.flatMap((code, place) => {
     const previous = codes[place - 1];
     return previous !== undefined && Math.abs(code - previous) <= 1 ? [] : `${previous} ${code}`;
   });
-  if (new Set(pairs).size >= MIN_KEY_CHARACTERS) return [];
+  return new Set(pairs).size < MIN_KEY_CHARACTERS;
+}
+
+export function weakKeyWarnings(key: Buffer): string[] {
+  if (!isWeakKey(key)) return [];
   return [
     "the key is short or repetitive, so the target's host can guess it; replace it with the output of " +
       '`openssl rand -base64 32`, using `archipelago backup change-key`',

@@ -13,7 +13,7 @@ const EXPORT_PREFIX = 'archipelago-master-key-1:';
 const EXPORTED = new RegExp(`^${EXPORT_PREFIX}([0-9a-f]{64})$`);
 
 export class MasterKey {
-  /** The id of the target. */
+  /** It identifies the key, and is not secret. A backup target uses it as its own id. */
   readonly id: string;
   // Unlike `private` fields, these appear in no log and no JSON.
   readonly #secret: Buffer;

@@ -50,6 +50,10 @@ const mode = z
   .default('0660');
 const milliseconds = (from: number, to: number) => z.int().min(from).max(to);
 
+const keyFile = path
+  .optional()
+  .describe('The file with the key of an encrypted store. It must be present exactly if the store is encrypted');
+
 export const storeSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('file'),
@@ -58,6 +62,7 @@ export const storeSchema = z.discriminatedUnion('kind', [
       .boolean()
       .default(false)
       .describe('Set if several hosts share the directory. A write is then acknowledged only when it is on disk'),
+    keyFile,
   }),
   z.strictObject({ kind: z.literal('memory') }),
   z.strictObject({
@@ -86,6 +91,7 @@ export const storeSchema = z.discriminatedUnion('kind', [
       .max(MAX_DISK_CACHE_BYTES)
       .optional()
       .describe('The size of that cache, which is required with `diskCache`. Its index takes 0.75 % of it in memory'),
+    keyFile,
   }),
 ]);
 
@@ -460,22 +466,13 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
   };
   const objects = served(given.objects);
   const files = objects && hostPort(given.files.listen);
-  const store =
-    given.store.kind === 'file' ? { ...given.store, directory: absolute(given.store.directory) } : given.store;
   return {
     ...given,
     file,
     dataDirectory: home,
     identityFile: absolute('identity.key'),
     raftDirectory: absolute('raft'),
-    store:
-      store.kind === 'rados'
-        ? {
-            ...store,
-            cephConf: absolute(store.cephConf),
-            ...(store.diskCache && { diskCache: absolute(store.diskCache) }),
-          }
-        : store,
+    store: resolveStore(given.store, absolute),
     nbd: {
       socket: absolute(given.nbd.socket),
       access: accessOf(given.nbd),
@@ -636,4 +633,12 @@ function relationProblem({
   if (!names.includes(name)) return `'${table}.members' lacks this node, '${name}'`;
   if (store.kind === 'memory' && names.length > 1) return "the store 'memory' takes one node only";
   return null;
+}
+
+function resolveStore(store: NodeFile['store'], absolute: (path: string) => string): NodeFile['store'] {
+  if (store.kind === 'memory') return store;
+  const key = store.keyFile && { keyFile: absolute(store.keyFile) };
+  if (store.kind === 'file') return { ...store, ...key, directory: absolute(store.directory) };
+  const cache = store.diskCache && { diskCache: absolute(store.diskCache) };
+  return { ...store, ...key, ...cache, cephConf: absolute(store.cephConf) };
 }

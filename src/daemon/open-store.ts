@@ -10,9 +10,14 @@ import {
   openMemoryStore,
   openRadosStore,
   openSmallTransfers,
+  RadosInspector,
+  type StoreKeys,
+  type StoreSlot,
+  unlockFileStore,
 } from '../blocker/index.ts';
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
+import { readStoreKey } from './store-key.ts';
 
 /** The index of the disk cache then takes less than a quarter of the host's memory. */
 const MAX_CACHE_PER_MEMORY = 32;
@@ -42,12 +47,13 @@ export async function openStore(
   role: StoreRole = { reserve: 'use' },
 ): Promise<NodeStore> {
   const { store, clusterId } = config;
+  const key = await readStoreKey(store);
   if (store.kind === 'file') {
     const onRemounted = () => {
       log.error({ directory: store.directory }, 'stopping: the store has a new mount, which the next process opens');
       process.exit(1);
     };
-    const place = { ...store, clusterId, mustExist: exists, identity: config.storeIdentity, onRemounted };
+    const place = { ...store, clusterId, key, mustExist: exists, identity: config.storeIdentity, onRemounted };
     const options = { ...place, clock: systemClock, log, usesLogThread: store.sharedDirectory, ...role };
     if (!role.neverBlocks || store.sharedDirectory) return openFileStore(options);
     return openFileStore({ ...options, ...openSmallTransfers(installation().directory, log) });
@@ -65,12 +71,31 @@ export async function openStore(
     ...radosLocation(store, clusterId),
     cacheBytes: store.cacheBytes,
     diskCache: role.diskCacheHome && createDiskCache(store, role.diskCacheHome, log),
+    key,
     mustExist: exists,
     isolatesStreams: role.isolatesStreams === true,
     onBlocklisted,
     clock: systemClock,
     log,
   });
+}
+
+/**
+ * Rejects as `openStore` would for a missing, wrong or needless key, and writes nothing. Returns the key slots, which a
+ * plain store lacks.
+ */
+export async function checkStoreKey(store: NodeConfig['store'], clusterId: string): Promise<StoreSlot[]> {
+  if (store.kind === 'memory') return [];
+  const key = await readStoreKey(store);
+  const listSlots = (keys: StoreKeys | undefined) => keys?.list() ?? [];
+  if (store.kind === 'file') return listSlots(await unlockFileStore(store.directory, clusterId, key));
+  const connection = { ...radosLocation(store, clusterId), onBlocklisted: () => undefined };
+  const ceph = await RadosInspector.connect(connection, systemClock);
+  try {
+    return await listSlots(await ceph.unlock(key));
+  } finally {
+    await ceph.close();
+  }
 }
 
 function createDiskCache(store: RadosConfig, home: Pin, log: Log): DiskCache | undefined {

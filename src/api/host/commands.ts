@@ -52,6 +52,7 @@ export interface InitOptions extends ServiceOptions, PlacementOptions {
   ceph: CephOptions;
   objects: GatewayOptions | null;
   diskCache?: DiskCacheOptions | undefined;
+  keyFile?: string | undefined;
 }
 
 /** Location of a `rados` store. A field is null if its option was not given. */
@@ -69,6 +70,7 @@ export interface UpOptions {
   store: string | null;
   ceph: CephOptions;
   diskCache?: DiskCacheOptions | undefined;
+  keyFile?: string | undefined;
   /** Address at which nodes on other hosts reach the first node. */
   listen: string | null;
   storeDirectory: string | null;
@@ -90,6 +92,7 @@ export interface JoinOptions extends Partial<ServiceOptions>, PlacementOptions {
   storeDirectory: string | null;
   objects?: GatewayOptions | null;
   diskCache?: DiskCacheOptions | undefined;
+  keyFile?: string | undefined;
 }
 
 export interface StartOptions {

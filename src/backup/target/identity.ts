@@ -1,6 +1,15 @@
 /** The id and the master key of an open target. Once the id is known, no change of the location can alter either. */
 import { ArchipelagoError, SerialQueue } from '../../base/index.ts';
 import { weakKeyWarnings } from '../../crypto/key-file.ts';
+import {
+  addSlot,
+  isAuthentic,
+  macKeyOf,
+  removeSlot,
+  replaceSlots,
+  writeCopies,
+  writeMac,
+} from '../../crypto/key-slots.ts';
 import { MasterKey } from '../../crypto/master-key.ts';
 import { hasCode, notATarget } from './errors.ts';
 import { DIRECTORIES, randomId } from './format.ts';
@@ -14,7 +23,6 @@ import {
   requiresEncryption,
   type TargetKeys,
 } from './inspect.ts';
-import { addSlot, isAuthentic, macKeyOf, removeSlot, replaceSlots, writeCopies, writeMac } from './key-slots.ts';
 import { createTargetFile, readTargetFile, TARGET_FILE, writeTargetFile } from './target-file.ts';
 import type { Transport } from './transport.ts';
 

@@ -1,10 +1,10 @@
 /** Determines which target a location holds, and unlocks it. Nothing in the location is trusted. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { looksEncrypted, prefixSize } from '../../crypto/cipher.ts';
+import { isAuthentic, type KeySlot, openSlot, readSlots, SLOT_DIRECTORIES, SLOT_MACS } from '../../crypto/key-slots.ts';
 import { MasterKey } from '../../crypto/master-key.ts';
 import { KeyError } from './errors.ts';
 import { CHUNKS, listNames, MANIFESTS, sha256 } from './format.ts';
-import { isAuthentic, type KeySlot, openSlot, readSlots, SLOT_DIRECTORIES, SLOT_MACS } from './key-slots.ts';
 import { encodeTargetFile, readTargetFile, refusePlainTargetFile, TARGET_FILE } from './target-file.ts';
 import type { Transport } from './transport.ts';
 
@@ -76,7 +76,7 @@ async function inspectContent(
   return { ...EMPTY_LOCATION, isEmpty: !hasData };
 }
 
-const slotsOf = (slots: readonly KeySlot[], id: string) => slots.filter(({ targetId }) => targetId === id);
+const slotsOf = (slots: readonly KeySlot[], id: string) => slots.filter(({ masterId }) => masterId === id);
 
 async function readSamples(transport: Transport, directory: string) {
   const samples: { key: string; start: Buffer }[] = [];
@@ -145,7 +145,7 @@ function notEncrypted({ name }: Transport, [slot]: readonly KeySlot[]): Archipel
   return new ArchipelagoError('conflict', `the target ${name} is not encrypted, but an encrypted one was expected`, {
     hint: slot
       ? `it has a key slot, so its ${TARGET_FILE} may have been replaced; the original content is ` +
-        encodeTargetFile({ id: slot.targetId, isEncrypted: true })
+        encodeTargetFile({ id: slot.masterId, isEncrypted: true })
       : 'check whether it was replaced; a plain target cannot be converted, and takes no --key-file; ' +
         '`schedule update` needs --allow-plain for it',
   });

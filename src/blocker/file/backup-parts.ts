@@ -1,9 +1,9 @@
 /** The registry backup: one file `registry/<set>.<part>` per part. */
-import { ArchipelagoError, hex16, isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, hex16 } from '../../base/index.ts';
 import type { BackupParts, PartName } from '../backup-parts.ts';
 import { hex8 } from '../errors.ts';
 import { REGISTRY } from './layout.ts';
-import { syncDirectory, writeDurably } from './system/durability.ts';
+import { syncDirectory, unlessMissing, writeDurably } from './system/durability.ts';
 import { type FileSystem, systemFiles } from './system/file-system.ts';
 
 const NAME = /^([0-9a-f]{16})\.([0-9a-f]{8})$/;
@@ -50,17 +50,4 @@ export function backupPartsIn(files: FileSystem, directory: string, subdirectory
       });
     },
   };
-}
-
-async function unlessMissing<Value, Otherwise>(
-  call: Promise<Value>,
-  otherwise: Otherwise,
-  what: string,
-): Promise<Value | Otherwise> {
-  try {
-    return await call;
-  } catch (error) {
-    if (isSystemError(error, 'ENOENT')) return otherwise;
-    throw ArchipelagoError.from(error, what);
-  }
 }

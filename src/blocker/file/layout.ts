@@ -2,6 +2,7 @@
  * The layout of a store directory:
  *
  *     superblock                         format version and cluster id
+ *     keys/, spare-keys/, slot-macs/     the key slots of an encrypted store, see `key-slots.ts`
  *     blocks/<generation>/<index>        block objects
  *     blocks/<generation>/<index>.new    an immutable block object that is being restored, or written by version 0.3.0
  *     pages/<generation>/<sequence>      map pages

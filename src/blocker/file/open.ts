@@ -1,31 +1,32 @@
 /** Opens the file store for a node: volume data, plus the data that belongs to no volume. */
 import { resolve } from 'node:path';
-import { ArchipelagoError, type PinnedDirectory, silentLog } from '../../base/index.ts';
+import { ArchipelagoError, silentLog } from '../../base/index.ts';
+import { withEncryption } from '../encryption/with-encryption.ts';
 import type { NodeStore } from '../store.ts';
 import { backupPartsIn } from './backup-parts.ts';
-import { pinStore } from './pin.ts';
+import { type PinnedStore, pinStore } from './pin.ts';
 import { filesFor } from './reserve/files.ts';
 import { Reserve } from './reserve/reserve.ts';
 import { readStatusRecord, removeStatusRecord, writeStatusRecord } from './status-records.ts';
 import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts';
-import { readIncarnation, writeIncarnation } from './superblock.ts';
+import { loadSuperblock, replaceSuperblock } from './superblock.ts';
 import { systemFiles } from './system/file-system.ts';
 import { isOnNfs, nfsFiles } from './system/nfs-files.ts';
 import { completingInPlace, pinnedFiles } from './system/pinned-files.ts';
 
 export async function openFileStore(given: FileStoreOptions): Promise<NodeStore> {
   const options = { ...given, directory: resolve(given.directory) };
-  let pin: PinnedDirectory | undefined;
+  let pinned: PinnedStore | undefined;
   try {
-    pin = await pinStore(options);
-    return await openPinned(options, pin);
+    pinned = await pinStore(options);
+    return withEncryption(await openPinned(options, pinned), pinned.keys);
   } catch (error) {
-    await pin?.close();
+    await pinned?.pin?.close();
     throw ArchipelagoError.from(error, `opening the store in ${options.directory}`);
   }
 }
 
-async function openPinned(options: FileStoreOptions, pin: PinnedDirectory | undefined): Promise<NodeStore> {
+async function openPinned(options: FileStoreOptions, { pin, keys }: PinnedStore): Promise<NodeStore> {
   const { directory, clusterId, clock, log = silentLog, sharedDirectory = false } = options;
   const reserve = options.reserve === undefined ? null : new Reserve(pin?.path ?? directory, clock, log);
   const isNfs = pin !== undefined && (await isOnNfs(pin.path));
@@ -42,8 +43,9 @@ async function openPinned(options: FileStoreOptions, pin: PinnedDirectory | unde
       await writeStatusRecord(files, directory, node, record);
     },
     removeStatusRecord: (node: string) => removeStatusRecord(files, directory, node),
-    incarnation: () => readIncarnation(files, directory, clusterId),
-    beginIncarnation: (incarnation: number) => writeIncarnation(files, directory, clusterId, incarnation),
+    incarnation: async () => (await loadSuperblock(files, directory, clusterId)).incarnation,
+    beginIncarnation: (incarnation: number) =>
+      replaceSuperblock(files, directory, { clusterId, incarnation, keyId: keys?.master.id }),
     backups: backupPartsIn(backupFiles, directory),
   });
 }

@@ -11,10 +11,12 @@ import {
   type PinOptions,
   replacedText,
 } from '../../base/index.ts';
+import type { StoreKeys } from '../encryption/store-keys.ts';
+import type { UserKey } from '../encryption/unlock.ts';
 import { BLOCKS } from './layout.ts';
 import { usingReserve } from './reserve/files.ts';
 import { releasePiece } from './reserve/pieces.ts';
-import { checkFileStore, createStoreDirectory, prepareDirectory } from './superblock.ts';
+import { checkFileStore, createStoreDirectory, prepareDirectory, unlockFileStore } from './superblock.ts';
 import { type FileSystem, systemFiles } from './system/file-system.ts';
 import { isOnNfs, nfsFiles } from './system/nfs-files.ts';
 import { pinnedFiles } from './system/pinned-files.ts';
@@ -31,6 +33,8 @@ export interface StorePlace extends Pick<PinOptions, 'clock' | 'log' | 'onRemoun
    */
   readonly sharedDirectory?: boolean;
   readonly mustExist?: boolean;
+  /** With a key the store must be encrypted, and without one it must be plain. */
+  readonly key?: UserKey | undefined;
   /** The directory that the running node has opened. Any other is refused with `unavailable`. */
   readonly identity?: DirectoryIdentity | undefined;
   /** Also accepts that directory on a new mount. */
@@ -39,24 +43,30 @@ export interface StorePlace extends Pick<PinOptions, 'clock' | 'log' | 'onRemoun
   readonly files?: FileSystem;
 }
 
+export interface PinnedStore {
+  readonly pin: PinnedDirectory | undefined;
+  readonly keys: StoreKeys | undefined;
+}
+
 /** With `files`, it only prepares the directory: that may be on a simulated disk, which cannot be pinned. */
-export async function pinStore(place: StorePlace): Promise<PinnedDirectory | undefined> {
-  const { directory, clusterId, identity, mustExist } = place;
+export async function pinStore(place: StorePlace): Promise<PinnedStore> {
+  const { directory, clusterId, identity, mustExist, key } = place;
   if (place.files !== undefined) {
     await createStoreDirectory(place.files, directory);
-    await prepareDirectory(place.files, directory, clusterId);
-    return undefined;
+    return { pin: undefined, keys: await prepareDirectory(place.files, directory, clusterId, key) };
   }
   const options = { ...place, landmark: BLOCKS, isRemote: place.sharedDirectory === true };
   if (identity !== undefined) return pinAgain(place, options, identity);
   if (mustExist) await checkFileStore(directory, clusterId);
   else await createStoreDirectory(systemFiles, directory);
-  return PinnedDirectory.open(directory, options, async (pin) => {
-    const files = await filesOf(pin);
+  let keys: StoreKeys | undefined;
+  const pin = await PinnedDirectory.open(directory, options, async (opened) => {
+    const files = await filesOf(opened);
     // The mount may have gone since the first check.
     if (mustExist) await checkFileStore(directory, clusterId, files);
-    await prepareDirectory(files, directory, clusterId);
+    keys = await prepareDirectory(files, directory, clusterId, key);
   });
+  return { pin, keys };
 }
 
 async function filesOf(pin: Pin): Promise<FileSystem> {
@@ -65,8 +75,8 @@ async function filesOf(pin: Pin): Promise<FileSystem> {
 }
 
 /** Creates nothing. */
-async function pinAgain(place: StorePlace, options: PinOptions, known: DirectoryIdentity): Promise<PinnedDirectory> {
-  const { directory, clusterId, followsRemount } = place;
+async function pinAgain(place: StorePlace, options: PinOptions, known: DirectoryIdentity): Promise<PinnedStore> {
+  const { directory, clusterId, followsRemount, key } = place;
   const pin = await PinnedDirectory.open(directory, options).catch((error: unknown) => {
     throw isSystemError(error, 'ENOENT', 'ENOTDIR') ? displacedError(missingText(directory)) : error;
   });
@@ -76,8 +86,7 @@ async function pinAgain(place: StorePlace, options: PinOptions, known: Directory
     const isSame =
       found.device === known.device ? found.inode === known.inode : followsRemount && hasSameInodes(found, known);
     if (!isSame) throw displacedError(replacedText(directory));
-    await checkFileStore(directory, clusterId, await filesOf(pin));
-    return pin;
+    return { pin, keys: await unlockFileStore(directory, clusterId, key, await filesOf(pin)) };
   } catch (error) {
     await pin.close();
     throw error;

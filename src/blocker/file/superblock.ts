@@ -1,7 +1,10 @@
 /** The superblock file, which identifies a directory as the store of one cluster, in one format. */
 import { dirname, resolve } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { KEY_DIRECTORIES, type StoreKeys } from '../encryption/store-keys.ts';
+import { createStore, type UserKey, unlockStore } from '../encryption/unlock.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
+import { slotFilesIn } from './key-slots.ts';
 import { BLOCKS, PAGES, SUPERBLOCK, VOLUMES } from './layout.ts';
 import { SYNCS } from './sync/syncfs.ts';
 import { syncDirectory, writeDurably } from './system/durability.ts';
@@ -19,17 +22,21 @@ export async function createStoreDirectory(files: FileSystem, directory: string)
 
 /**
  * Initializes the directory as a store of `clusterId` if it is empty, and checks that it is one. Several processes may
- * do this concurrently.
+ * do this concurrently. With a key the store must be encrypted, and without one it must be plain.
  */
-export async function prepareDirectory(files: FileSystem, directory: string, clusterId: string): Promise<void> {
+export async function prepareDirectory(
+  files: FileSystem,
+  directory: string,
+  clusterId: string,
+  key?: UserKey,
+): Promise<StoreKeys | undefined> {
   try {
-    let bytes = await readSuperblock(files, directory);
-    if (bytes === null) {
-      await refuseForeign(files, directory);
-      await createSuperblock(files, directory, clusterId);
-      bytes = await readSuperblock(files, directory);
-    }
-    decodeSuperblock(bytes ?? NOTHING, FORMAT, `${directory}/${SUPERBLOCK}`, clusterId);
+    const slots = slotFilesIn(files, directory);
+    const found = await findSuperblock(files, directory, clusterId);
+    if (found === null) await refuseForeign(files, directory, key === undefined ? [] : KEY_DIRECTORIES);
+    const keys = await (found === null
+      ? createStore(slots, key, (keyId) => createSuperblock(files, directory, { clusterId, incarnation: 0, keyId }))
+      : unlockStore(slots, key, found));
     for (const name of [BLOCKS, PAGES, VOLUMES]) await createDirectory(files, `${directory}/${name}`);
     await createDirectory(files, `${directory}/${SYNCS}`).catch((error: unknown) => {
       // A store created by 0.1.0 lacks this directory, and must open even when full. The first sync that needs it
@@ -38,6 +45,7 @@ export async function prepareDirectory(files: FileSystem, directory: string, clu
     });
     // Always sync: the process that created the directories may have died before syncing them.
     await syncDirectory(files, directory);
+    return keys;
   } catch (error) {
     throw ArchipelagoError.from(error, `opening the store in ${directory}`);
   }
@@ -66,7 +74,22 @@ async function syncParents(files: FileSystem, directory: string, first: string):
  * there is no store.
  */
 export async function checkFileStore(directory: string, clusterId: string, files = systemFiles): Promise<void> {
-  if ((await findSuperblock(files, directory, clusterId)) !== null) return;
+  await requireSuperblock(files, directory, clusterId);
+}
+
+/** Like `checkFileStore`, and also checks the key, or that the store needs none. */
+export async function unlockFileStore(
+  directory: string,
+  clusterId: string,
+  key: UserKey | undefined,
+  files = systemFiles,
+): Promise<StoreKeys | undefined> {
+  return unlockStore(slotFilesIn(files, directory), key, await requireSuperblock(files, directory, clusterId));
+}
+
+async function requireSuperblock(files: FileSystem, directory: string, clusterId: string): Promise<Superblock> {
+  const found = await findSuperblock(files, directory, clusterId);
+  if (found !== null) return found;
   throw new ArchipelagoError('not-found', `there is no store in ${directory}`, {
     hint: 'mount it there first, or specify its location',
   });
@@ -92,41 +115,36 @@ async function findSuperblock(
   return bytes && decodeSuperblock(bytes, FORMAT, path, clusterId);
 }
 
-export async function readIncarnation(files: FileSystem, directory: string, clusterId: string): Promise<number> {
+/** For a store that is open, in which a missing superblock is damage. */
+export async function loadSuperblock(files: FileSystem, directory: string, clusterId: string): Promise<Superblock> {
   const path = `${directory}/${SUPERBLOCK}`;
   try {
-    return decodeSuperblock((await readSuperblock(files, directory)) ?? NOTHING, FORMAT, path, clusterId).incarnation;
+    return decodeSuperblock((await readSuperblock(files, directory)) ?? NOTHING, FORMAT, path, clusterId);
   } catch (error) {
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
 }
 
-export async function writeIncarnation(
-  files: FileSystem,
-  directory: string,
-  clusterId: string,
-  incarnation: number,
-): Promise<void> {
+export async function replaceSuperblock(files: FileSystem, directory: string, superblock: Superblock): Promise<void> {
   const path = `${directory}/${SUPERBLOCK}`;
   try {
-    await viaTemporaryDirectory(files, directory, { clusterId, incarnation }, (created) =>
-      files.promises.rename(created, path),
-    );
+    await viaTemporaryDirectory(files, directory, superblock, (created) => files.promises.rename(created, path));
     await syncDirectory(files, directory);
   } catch (error) {
     throw ArchipelagoError.from(error, `writing ${path}`);
   }
 }
 
-/** The first link(2) wins, and no reader sees a partial superblock. */
-async function createSuperblock(files: FileSystem, directory: string, clusterId: string): Promise<void> {
-  await viaTemporaryDirectory(files, directory, { clusterId, incarnation: 0 }, async (created) => {
+/** The first link(2) wins, and no reader sees a partial superblock. Returns the winner. */
+async function createSuperblock(files: FileSystem, directory: string, superblock: Superblock): Promise<Superblock> {
+  await viaTemporaryDirectory(files, directory, superblock, async (created) => {
     try {
       await files.promises.link(created, `${directory}/${SUPERBLOCK}`);
     } catch (error) {
       if (!isSystemError(error, 'EEXIST')) throw error;
     }
   });
+  return loadSuperblock(files, directory, superblock.clusterId);
 }
 
 async function viaTemporaryDirectory(
@@ -155,9 +173,9 @@ async function readSuperblock(files: FileSystem, directory: string): Promise<Uin
 }
 
 /** Refuses a non-empty directory without a superblock, such as a damaged store or a home directory. */
-async function refuseForeign(files: FileSystem, directory: string): Promise<void> {
+async function refuseForeign(files: FileSystem, directory: string, allowed: readonly string[]): Promise<void> {
   const foreign = (await files.promises.readdir(directory)).filter(
-    (name) => !name.startsWith(TEMPORARY_PREFIX) && name !== SUPERBLOCK && name !== 'lost+found',
+    (name) => !name.startsWith(TEMPORARY_PREFIX) && ![SUPERBLOCK, 'lost+found', ...allowed].includes(name),
   );
   // Read the superblock again: another process may have initialized the store meanwhile.
   if (foreign.length === 0 || (await readSuperblock(files, directory)) !== null) return;

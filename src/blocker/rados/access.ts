@@ -31,7 +31,7 @@ export async function requireAccess(client: RadosClient, place: RadosPlace): Pro
     if (result < 0 && result !== MISSING)
       throw radosError(result, `reading and writing in pool '${pool}', namespace '${namespace}',`);
   }
-  await new Superblocks(client, place).check(true);
+  await new Superblocks(client, place).check();
 }
 
 /** The repeated check of an open store. */

@@ -102,6 +102,10 @@ export interface NativeBinding {
    * listing starts with its first call, and ends with a short batch or when `limit` is 0.
    */
   list(cluster: NativeCluster, slot: number, pool: number, listing: number, limit: number, start: number): void;
+  /** The slot's text has a line for each attribute of the pool's object `keys`: the name, a space, and hex digits. */
+  readKeys(cluster: NativeCluster, slot: number, pool: number): void;
+  /** Sets an attribute of that object, or removes it if `value` is null. */
+  changeKey(cluster: NativeCluster, slot: number, pool: number, name: string, value: Uint8Array | null): void;
   /** Sends a JSON command to the monitors. The slot's text is the reply. */
   monitorCommand(cluster: NativeCluster, slot: number, command: string): void;
   takeText(cluster: NativeCluster, slot: number): string;

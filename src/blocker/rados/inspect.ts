@@ -1,5 +1,7 @@
 /** Read-only inspection of a store's pools, for checks of a node's setup. */
 import { ArchipelagoError, type Clock, silentLog } from '../../base/index.ts';
+import type { StoreKeys } from '../encryption/store-keys.ts';
+import type { UserKey } from '../encryption/unlock.ts';
 import { requireAccess } from './access.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { countOsds, monitorCommand } from './monitors.ts';
@@ -83,6 +85,11 @@ export class RadosInspector {
 
   checkAccess(): Promise<void> {
     return requireAccess(this.client, this.place);
+  }
+
+  /** Checks the key, or that the store needs none. */
+  unlock(key: UserKey | undefined): Promise<StoreKeys | undefined> {
+    return new Superblocks(this.client, this.place).open(true, key);
   }
 
   /** Returns the id of the cluster whose store is in the namespace, or null. */

@@ -6,6 +6,8 @@
 import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
 import type { BackupParts } from '../backup-parts.ts';
 import type { DiskCache } from '../disk-cache/cache.ts';
+import type { UserKey } from '../encryption/unlock.ts';
+import { withEncryption } from '../encryption/with-encryption.ts';
 import { pageMissing } from '../errors.ts';
 import { ObjectCache } from '../object-cache.ts';
 import type { SpaceMeter } from '../space-meter.ts';
@@ -43,6 +45,8 @@ export interface RadosStoreOptions extends RadosConnection {
   readonly clusterId: string;
   /** True if the store was created earlier. Pools that do not contain it are then refused as the wrong ones. */
   readonly mustExist: boolean;
+  /** With a key the store must be encrypted, and without one it must be plain. */
+  readonly key?: UserKey | undefined;
   /** The size of the cache for immutable objects; 0 disables it. */
   readonly cacheBytes: number;
   /** The store closes it. */
@@ -61,12 +65,12 @@ export async function openRadosStore(options: RadosStoreOptions): Promise<NodeSt
       (count) => client.setOsdCount(count),
       (error: unknown) => log.warn({ error: String(error) }, "cannot count Ceph's OSDs: assuming a large cluster"),
     );
-    await superblocks.check(options.mustExist);
+    const keys = await superblocks.open(options.mustExist, options.key);
+    return withEncryption(new RadosStore(client, superblocks, keys?.master.id, options), keys);
   } catch (error) {
     await client.close();
     throw error;
   }
-  return new RadosStore(client, superblocks, options);
 }
 
 class RadosStore implements NodeStore {
@@ -78,6 +82,7 @@ class RadosStore implements NodeStore {
   private readonly space: () => Promise<PoolSpace>;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
+  private readonly keyId: string | undefined;
   private readonly access: AccessCheck;
   private readonly location: string;
   private readonly cache: ObjectCache | null;
@@ -85,10 +90,11 @@ class RadosStore implements NodeStore {
   /** The last epoch under which this store owned each volume and closed it, leaving no operation in flight. */
   private readonly lastClosed = new Map<VolumeId, Epoch>();
 
-  constructor(client: RadosClient, superblocks: Superblocks, options: RadosStoreOptions) {
+  constructor(client: RadosClient, superblocks: Superblocks, keyId: string | undefined, options: RadosStoreOptions) {
     const { mapsPool, blocksPool, namespace, cacheBytes, diskCache, clock } = options;
     this.client = client;
     this.superblocks = superblocks;
+    this.keyId = keyId;
     this.access = new AccessCheck(client, options, clock);
     this.backups = backupPartsIn(client);
     this.meter = radosSpaceMeter(client, (volume) => this.readLog(volume));
@@ -120,7 +126,7 @@ class RadosStore implements NodeStore {
   }
 
   beginIncarnation(incarnation: number): Promise<void> {
-    return this.superblocks.beginIncarnation(incarnation);
+    return this.superblocks.beginIncarnation(incarnation, this.keyId);
   }
 
   async takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover> {

@@ -1,9 +1,12 @@
 /** Each pool has an object `superblock`, so that a recreated pool is not mistaken for the one that held the data. */
 import { ArchipelagoError } from '../../base/index.ts';
+import type { StoreKeys } from '../encryption/store-keys.ts';
+import { createStore, type UserKey, unlockStore } from '../encryption/unlock.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
 import { BLOCKS_POOL, CREATE_EXCLUSIVE, EVEN_WHEN_FULL, MAPS_POOL, SUPERBLOCK, WRITE_FULL } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { EXISTS, radosError } from './errors.ts';
+import { slotFilesIn } from './key-slots.ts';
 import { readObject } from './volume-log.ts';
 
 const FORMAT = 'archipelago-rados-store';
@@ -24,28 +27,56 @@ export class Superblocks {
     this.place = place;
   }
 
-  /** Validates both superblocks. Missing ones are created unless `mustExist` is set; the first creator wins. */
-  async check(mustExist: boolean): Promise<void> {
-    const fresh = { clusterId: this.place.clusterId, incarnation: 0 };
-    for (const pool of [MAPS_POOL, BLOCKS_POOL]) {
-      if (!mustExist) await this.write(pool, fresh, CREATE_EXCLUSIVE | WRITE_FULL);
-      await this.read(pool);
-    }
+  /** Validates both superblocks, and returns that of the maps pool. */
+  async check(): Promise<Superblock> {
+    const [maps, blocks] = [await this.read(MAPS_POOL), await this.read(BLOCKS_POOL)];
+    if (maps.keyId === blocks.keyId) return maps;
+    const pools = `${this.nameOf(MAPS_POOL)} and in ${this.nameOf(BLOCKS_POOL)}`;
+    throw new ArchipelagoError('corrupt', `the superblocks in ${pools} name different store keys`, {
+      hint: 'restore the damaged one from another copy of the store',
+    });
+  }
+
+  /**
+   * Validates both superblocks and the key. With a key the store must be encrypted, and without one it must be plain.
+   * Missing superblocks are created unless `mustExist` is set; the first creator in the maps pool wins.
+   */
+  async open(mustExist: boolean, key: UserKey | undefined): Promise<StoreKeys | undefined> {
+    const { clusterId, mapsPool, blocksPool, namespace } = this.place;
+    const slots = slotFilesIn(this.client, `pools '${mapsPool}' and '${blocksPool}', namespace '${namespace}'`);
+    if (mustExist) return unlockStore(slots, key, await this.check());
+    const found = await this.findEither(clusterId);
+    const keys = await (found === null
+      ? createStore(slots, key, (keyId) => this.create(MAPS_POOL, keyId))
+      : unlockStore(slots, key, found));
+    for (const pool of [MAPS_POOL, BLOCKS_POOL]) await this.create(pool, keys?.master.id);
+    await this.check();
+    return keys;
   }
 
   async incarnation(): Promise<number> {
     return (await this.read(MAPS_POOL)).incarnation;
   }
 
-  async beginIncarnation(incarnation: number): Promise<void> {
+  async beginIncarnation(incarnation: number, keyId: string | undefined): Promise<void> {
     const { clusterId } = this.place;
     for (const pool of [MAPS_POOL, BLOCKS_POOL])
-      await this.write(pool, { clusterId, incarnation }, WRITE_FULL | EVEN_WHEN_FULL);
+      await this.write(pool, { clusterId, incarnation, keyId }, WRITE_FULL | EVEN_WHEN_FULL);
   }
 
   /** Returns the id of the cluster that uses either pool, or null if neither has a superblock. */
   async findCluster(): Promise<string | null> {
-    return ((await this.find(MAPS_POOL, null)) ?? (await this.find(BLOCKS_POOL, null)))?.clusterId ?? null;
+    return (await this.findEither(null))?.clusterId ?? null;
+  }
+
+  private async findEither(clusterId: string | null): Promise<Superblock | null> {
+    return (await this.find(MAPS_POOL, clusterId)) ?? this.find(BLOCKS_POOL, clusterId);
+  }
+
+  /** Returns the pool's superblock, which may be that of an earlier creator. */
+  private async create(pool: number, keyId: string | undefined): Promise<Superblock> {
+    await this.write(pool, { clusterId: this.place.clusterId, incarnation: 0, keyId }, CREATE_EXCLUSIVE | WRITE_FULL);
+    return this.read(pool);
   }
 
   private async read(pool: number): Promise<Superblock> {

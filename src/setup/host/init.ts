@@ -19,6 +19,7 @@ import { loadConfig, type NodeConfig, parseConfig } from '../../daemon/config.ts
 import { type NodePaths, nodePaths, readDirectoryFile } from '../../daemon/layout.ts';
 import { lockDirectory } from '../../daemon/lock.ts';
 import { refuseRemoved } from '../../daemon/start-checks.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { requireServiceHost } from '../../daemon/systemd.ts';
 import type { SystemUser } from '../../daemon/users.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -27,6 +28,7 @@ import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
 import { diskCacheKeys } from '../local/disk-cache.ts';
 import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
+import { checkNewKey, keyFileKeys } from '../local/store-key.ts';
 import { finishNewCluster, isUnfinished, markUnfinished, UNFINISHED_FILE } from './new-cluster.ts';
 import { prepareStoreDirectory } from './new-store.ts';
 import {
@@ -59,6 +61,8 @@ export async function initCommand(
   const unlock = await lockDirectory(HOST_DIRECTORY);
   try {
     const existing = existingNode(paths, planned);
+    const { store } = planned;
+    const notes = await checkNewKey(keyFileOf(store), store.kind === 'file' ? store.directory : undefined);
     const user = chooseUser(existing ?? planned, options.user);
     await checkHost(existing ?? planned, user);
     if (existing === null) await createNode(paths, planned, toml, user, environment);
@@ -76,7 +80,7 @@ export async function initCommand(
     const { peerId } = config.bootstrap!.members.find((member) => member.name === name)!;
     output.result(
       { ...serviceResult(config, user), peerId, clusterId: config.clusterId, created },
-      describe(config, user, created),
+      [...notes, describe(config, user, created)].join('\n'),
     );
   } finally {
     await unlock();
@@ -94,7 +98,11 @@ function nodeToml(options: InitOptions, clusterId: string, peerId: string): stri
     listen: control,
     dataListen: data,
     ...placementKeys(options),
-    store: { ...storeTable(options), ...diskCacheKeys(options.diskCache, options.store, name) },
+    store: {
+      ...storeTable(options),
+      ...diskCacheKeys(options.diskCache, options.store, name),
+      ...keyFileKeys(options.keyFile, options.store),
+    },
     ...objectsTable(options.objects),
     bootstrap: { members: [{ name, peerId, control, data }] },
   };

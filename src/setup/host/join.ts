@@ -33,8 +33,10 @@ import {
   writeDirectoryFile,
 } from '../../daemon/layout.ts';
 import { lockDirectory } from '../../daemon/lock.ts';
+import { checkStoreKey } from '../../daemon/open-store.ts';
 import { lackingKey } from '../../daemon/shared-key.ts';
 import { refuseRemoved } from '../../daemon/start-checks.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { requireServiceHost } from '../../daemon/systemd.ts';
 import { giveDirectory, isRoot, ROOT, type SystemUser } from '../../daemon/users.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -45,6 +47,7 @@ import { diskCacheDirectory, diskCacheKeys, prepareDiskCache } from '../local/di
 import { type JoinEnvironment, requestJoin } from '../local/join-request.ts';
 import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
 import { freePorts } from '../local/ports.ts';
+import { keyFileKeys } from '../local/store-key.ts';
 import { checkAccess } from './access.ts';
 import { checkStoreOwner, withStoreHint } from './access-check/files.ts';
 import { userForStore } from './enable.ts';
@@ -121,6 +124,7 @@ async function planNode(options: JoinOptions, token: JoinToken, directory: strin
   const store = {
     ...storeFor(token, options.storeDirectory),
     ...diskCacheKeys(options.diskCache, token.store.kind, name),
+    ...keyFileKeys(options.keyFile, token.store.kind),
   };
   const { control, data } = await addressesFor(options, token);
   const inside = store.kind === 'file' && store.directory.startsWith(`${directory}/`);
@@ -181,10 +185,12 @@ async function checkPlainNode(config: NodeConfig, wanted: string | null, clock: 
     await checkAccess(config, user, false, clock);
     return user;
   }
-  if (store.kind !== 'file') return null;
-  // Otherwise the node would initialize a wrong directory as a new store, in which every block is missing.
-  await checkFileStore(store.directory, clusterId).catch((error: unknown) => Promise.reject(withStoreHint(error)));
-  if (isRoot()) checkStoreOwner(store.directory, ROOT);
+  if (store.kind === 'file') {
+    // Otherwise the node would initialize a wrong directory as a new store, in which every block is missing.
+    await checkFileStore(store.directory, clusterId).catch((error: unknown) => Promise.reject(withStoreHint(error)));
+    if (isRoot()) checkStoreOwner(store.directory, ROOT);
+  }
+  if (keyFileOf(store) !== undefined) await checkStoreKey(store, clusterId);
   return null;
 }
 

@@ -2,6 +2,7 @@
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { KEY_DIRECTORIES } from '../../blocker/index.ts';
 import type { SystemUser } from '../../daemon/users.ts';
 
 /**
@@ -40,9 +41,9 @@ function missingDirectories(directory: string): string[] {
 }
 
 export function refuseContent(directory: string): void {
-  const entries = existsSync(directory)
-    ? readdirSync(directory).filter((name) => name !== 'lost+found' && !name.startsWith('making-'))
-    : [];
+  // The creation of an encrypted store writes a key slot before the superblock.
+  const isContent = (name: string) => !['lost+found', ...KEY_DIRECTORIES].includes(name) && !name.startsWith('making-');
+  const entries = existsSync(directory) ? readdirSync(directory).filter(isContent) : [];
   if (entries.includes('superblock')) {
     throw new ArchipelagoError('conflict', `${directory} already holds the store of a cluster`, {
       hint:

@@ -28,12 +28,12 @@ export async function upCommand(
   const ceph = { ...options.ceph, conf: options.ceph.conf === null ? null : resolve(options.ceph.conf) };
   const environment: UpEnvironment = { ...executable, note: output.note, progress: output.note };
   const stop = stopSignal();
-  const { nodes, listen, keepLevel, timeoutMs, diskCache } = options;
+  const { nodes, listen, keepLevel, timeoutMs, diskCache, keyFile } = options;
   const storeDirectory = options.storeDirectory === null ? null : resolve(options.storeDirectory);
   const { clock } = executable;
   const deadlineMs = clock.nowMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
   const result = await up(
-    { directory, nodes, store, ceph, diskCache, listen, storeDirectory, keepLevel, timeoutMs },
+    { directory, nodes, store, ceph, diskCache, keyFile, listen, storeDirectory, keepLevel, timeoutMs },
     environment,
     stop,
   );

@@ -18,6 +18,7 @@ import {
 import { nextPort, parseListenAddress } from './addresses.ts';
 import { diskCacheKeys, prepareDiskCache } from './disk-cache.ts';
 import { freePorts, ownLoopback } from './ports.ts';
+import { checkNewKey, keyFileKeys } from './store-key.ts';
 
 export interface ClusterShape {
   nodes: number;
@@ -25,6 +26,7 @@ export interface ClusterShape {
   /** For the `rados` store only. Null options use the defaults of node.toml. */
   ceph: CephOptions;
   diskCache?: DiskCacheOptions | undefined;
+  keyFile?: string | undefined;
   /** The address at which other hosts reach the single node. Null for a single-host cluster. */
   listen: string | null;
   /** For the `file` store only. Null puts the store in the data directory. */
@@ -39,6 +41,7 @@ export interface ShapeOptions {
   store: StoreKind | null;
   ceph: CephOptions;
   diskCache?: DiskCacheOptions | undefined;
+  keyFile?: string | undefined;
   listen: string | null;
   storeDirectory: string | null;
   keepLevel?: boolean;
@@ -64,9 +67,16 @@ export async function prepareDirectory(
   directory: string,
   wanted: ShapeOptions,
   makeIdentity: CreateIdentity,
+  note: (line: string) => void = () => undefined,
 ): Promise<DirectoryFile> {
   const existing = readDirectoryFile(directory);
-  if (existing === null) return createDirectory(directory, newShape(wanted), makeIdentity);
+  if (existing === null) {
+    const shape = newShape(wanted);
+    const notes = await checkNewKey(shape.keyFile, shape.storeDirectory ?? storeDirectory(directory));
+    const created = await createDirectory(directory, shape, makeIdentity);
+    for (const line of notes) note(line);
+    return created;
+  }
   if (wanted.nodes !== null && wanted.nodes !== existing.nodes)
     throw optionMismatchError(directory, '--nodes', existing.nodes, wanted.nodes);
   if (wanted.store !== null && wanted.store !== existing.store)
@@ -139,11 +149,17 @@ function newShape(wanted: ShapeOptions): ClusterShape {
     throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that starts with one node', { hint });
   }
   if (storeDirectory !== null && store !== 'file') throw notForStore('--store-directory', store);
+  if (keepLevel && wanted.keyFile !== undefined) {
+    throw new ArchipelagoError('invalid-argument', 'no earlier version can open an encrypted store', {
+      hint: 'omit --keep-level or --key-file',
+    });
+  }
   return {
     nodes,
     store,
     ceph,
     diskCache,
+    ...keyFileKeys(wanted.keyFile, store),
     listen: listen === null ? null : parseListenAddress(listen, '--listen'),
     storeDirectory,
     keepLevel,
@@ -254,7 +270,7 @@ function nodeToml(
     clusterId,
     listen: self.control,
     dataListen: self.data,
-    store: stores[shape.store],
+    store: { ...stores[shape.store], ...keyFileKeys(shape.keyFile, shape.store) },
     ...keys,
     bootstrap: { members },
   };

@@ -28,6 +28,7 @@ import { refuseOtherDiskCache } from './disk-cache.ts';
 import { finishUpgrade, raiseNewCluster } from './feature-level.ts';
 import { StartMonitor } from './start-monitor.ts';
 import { StartingCluster } from './starting-cluster.ts';
+import { refuseOtherKeyFile } from './store-key.ts';
 
 export interface UpRequest extends ShapeOptions {
   /** An absolute path. */
@@ -75,7 +76,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
   mkdirSync(directory, { recursive: true });
   const unlock = await lockDirectory(directory);
   try {
-    const shape = await prepareDirectory(directory, request, environment.makeIdentity);
+    const shape = await prepareDirectory(directory, request, environment.makeIdentity, environment.note);
     checkSocketPaths(directory, shape.nodes);
     const nodes = inspect(directory, shape);
     if (nodes.length === 0) {
@@ -85,6 +86,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
     }
     refuseOtherCeph(directory, request.ceph, nodes[0]!.config.store);
     refuseOtherDiskCache(request.diskCache, nodes[0]!.config);
+    refuseOtherKeyFile(request.keyFile, nodes[0]!.config);
     refuseOtherLocations(directory, request, nodes[0]!.config);
     return await start(request, shape, nodes, environment, signal);
   } finally {

@@ -4,10 +4,10 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { DirectoryTarget } from '../../../src/backup/target/directory-target.ts';
 import { TargetIdentity } from '../../../src/backup/target/identity.ts';
-import { replaceSlots } from '../../../src/backup/target/key-slots.ts';
 import { TARGET_FILE } from '../../../src/backup/target/target-file.ts';
 import type { Transport } from '../../../src/backup/target/transport.ts';
 import { nextTurn } from '../../../src/base/index.ts';
+import { replaceSlots } from '../../../src/crypto/key-slots.ts';
 import { MasterKey } from '../../../src/crypto/master-key.ts';
 import { traceFiles } from '../../support/file-trace.ts';
 

@@ -43,7 +43,7 @@ async function setUp(isAllowed = true) {
     const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
     const store = await openFileStore(
       { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
-      await pinStore(options),
+      (await pinStore(options)).pin,
       null,
       true,
     );

@@ -5,7 +5,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { backupPartsIn } from '../../../src/blocker/file/backup-parts.ts';
 import { restoreBlock } from '../../../src/blocker/file/objects/restore-block.ts';
 import { writeStatusRecord } from '../../../src/blocker/file/status-records.ts';
-import { createStoreDirectory, prepareDirectory, writeIncarnation } from '../../../src/blocker/file/superblock.ts';
+import { createStoreDirectory, prepareDirectory, replaceSuperblock } from '../../../src/blocker/file/superblock.ts';
 import type { FileSystem } from '../../../src/blocker/file/system/file-system.ts';
 import { STATUS_RECORD_BYTES } from '../../../src/blocker/store.ts';
 import { done, generationOf, owner, pattern } from '../../contract/store-support.ts';
@@ -101,7 +101,11 @@ const BYTES = pattern(1, STATUS_RECORD_BYTES);
 it.each<[string, (files: FileSystem, root: string) => Promise<unknown>, string]>([
   ['a store directory', (files, root) => createStoreDirectory(files, `${root}/a/b`), 'sync ./a, sync .'],
   ['a superblock', (files, root) => prepareDirectory(files, root, 'cluster'), 'sync data, link, sync .'],
-  ['an incarnation', (files, root) => writeIncarnation(files, root, 'cluster', 1), 'sync data, rename, sync .'],
+  [
+    'an incarnation',
+    (files, root) => replaceSuperblock(files, root, { clusterId: 'cluster', incarnation: 1 }),
+    'sync data, rename, sync .',
+  ],
   ['a status record', (files, root) => writeStatusRecord(files, root, 'n1', BYTES), 'sync data, sync ./notes, sync .'],
   [
     'a registry backup',

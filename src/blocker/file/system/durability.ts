@@ -1,6 +1,6 @@
 /** Helpers that make files and directory entries survive a power failure. */
 import { constants } from 'node:fs';
-import { isSystemError } from '../../../base/index.ts';
+import { ArchipelagoError, isSystemError } from '../../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import { writeAll } from './transfer.ts';
 
@@ -47,6 +47,20 @@ export async function unlessGone(sync: Promise<void>): Promise<void> {
     await sync;
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw error;
+  }
+}
+
+/** Resolves to `otherwise` for ENOENT. `what` names the call in any other error. */
+export async function unlessMissing<Value, Otherwise>(
+  call: Promise<Value>,
+  otherwise: Otherwise,
+  what: string,
+): Promise<Value | Otherwise> {
+  try {
+    return await call;
+  } catch (error) {
+    if (isSystemError(error, 'ENOENT')) return otherwise;
+    throw ArchipelagoError.from(error, what);
   }
 }
 

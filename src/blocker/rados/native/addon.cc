@@ -80,6 +80,7 @@ enum Attribute : uint32_t { ATTRIBUTE_EPOCH = 0, ATTRIBUTE_SEGMENTS = 1 };
 
 constexpr const char* EPOCH_ATTRIBUTE = "epoch";
 constexpr const char* SEGMENTS_ATTRIBUTE = "segments";
+constexpr const char* KEYS_OBJECT = "keys";
 constexpr size_t NAME_BYTES = 48;
 constexpr int32_t POOL_IS_GONE = -ENXIO;
 constexpr size_t MAX_OBJECT_BYTES = 64 << 20;
@@ -812,6 +813,66 @@ napi_value list(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
+int read_keys_now(rados_ioctx_t pool, std::string* lines) {
+  rados_xattrs_iter_t attributes = nullptr;
+  int result = rados_getxattrs(pool, KEYS_OBJECT, &attributes);
+  if (result < 0) return result;
+  const char* name = nullptr;
+  const char* value = nullptr;
+  size_t length = 0;
+  while ((result = rados_getxattrs_next(attributes, &name, &value, &length)) == 0 && name != nullptr) {
+    lines->append(name).push_back(' ');
+    for (size_t at = 0; at < length; at++) {
+      char digits[3];
+      snprintf(digits, sizeof digits, "%02x", static_cast<unsigned char>(value[at]));
+      lines->append(digits);
+    }
+    lines->push_back('\n');
+  }
+  rados_getxattrs_end(attributes);
+  return result;
+}
+
+// readKeys(cluster, slot, pool): `takeText` of the slot has a line for each attribute of the object `keys`
+napi_value read_keys(napi_env env, napi_callback_info info) {
+  Arguments arguments(env, info);
+  Cluster* cluster = arguments.cluster();
+  const uint32_t slot = arguments.slot(cluster);
+  const uint32_t pool = arguments.u32(2);
+  REQUIRE(env, arguments.valid && pool < 2 && cluster->pools[pool] != nullptr, "readKeys: wrong arguments");
+  cluster->listing.later([=] {
+    std::string lines;
+    const int result = read_keys_now(cluster->pools[pool], &lines);
+    {
+      std::lock_guard<std::mutex> lock(cluster->mutex);
+      cluster->texts.emplace_back(slot, std::move(lines));
+    }
+    cluster->complete(slot, result == -ENOENT ? missing_in(cluster, cluster->pools[pool]) : result);
+  });
+  return nullptr;
+}
+
+// changeKey(cluster, slot, pool, name, value | null): sets or removes an attribute of the object `keys`, even in a full pool
+napi_value change_key(napi_env env, napi_callback_info info) {
+  Arguments arguments(env, info);
+  Cluster* cluster = arguments.cluster();
+  const uint32_t slot = arguments.slot(cluster);
+  const uint32_t pool = arguments.u32(2);
+  const std::string name = arguments.text(3);
+  size_t length = 0;
+  const char* value = arguments.bytes(4, &length);
+  REQUIRE(env, arguments.valid && pool < 2 && cluster->pools[pool] != nullptr, "changeKey: wrong arguments");
+  rados_write_op_t op = rados_create_write_op();
+  if (value == nullptr) rados_write_op_rmxattr(op, name.c_str());
+  else rados_write_op_setxattr(op, name.c_str(), value, length);
+  Operation* operation = take_operation(cluster, slot, cluster->pools[pool]);
+  const int flags = LIBRADOS_OPERATION_FULL_TRY | LIBRADOS_OPERATION_FULL_FORCE;
+  const int result = rados_aio_write_op_operate(op, operation->pool, operation->completion, KEYS_OBJECT, nullptr, flags);
+  rados_release_write_op(op);
+  submitted(operation, result);
+  return nullptr;
+}
+
 // monitorCommand(cluster, slot, command): `takeText` of the slot is the reply; waits for the monitors
 napi_value monitor_command(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
@@ -902,6 +963,8 @@ napi_value initialize(napi_env env, napi_value exports) {
       {"stat", nullptr, stat, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"sumExtents", nullptr, sum_extents, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"list", nullptr, list, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
+      {"readKeys", nullptr, read_keys, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
+      {"changeKey", nullptr, change_key, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"monitorCommand", nullptr, monitor_command, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"takeText", nullptr, take_text, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"close", nullptr, close, nullptr, nullptr, nullptr, napi_enumerable, nullptr},

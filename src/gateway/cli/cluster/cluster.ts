@@ -21,6 +21,7 @@ import {
   type DiskCacheFlags,
   diskCacheOf,
   diskCacheOptions,
+  newKeyFileOption,
 } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
 import { addHostsCommand } from './hosts.ts';
@@ -35,6 +36,7 @@ interface UpFlags extends CephFlags, DiskCacheFlags {
   store?: string;
   listen?: string;
   storeDirectory?: string;
+  keyFile?: string;
   detach?: true;
   keepLevel?: true;
   timeout?: string;
@@ -119,6 +121,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
       ),
       ...cephOptions('Ceph configuration file, for --store rados'),
       ...diskCacheOptions(),
+      newKeyFileOption(),
       new Option('--detach', 'run in the background, and return when the cluster has a leader and every node responds'),
       new Option(
         '--timeout <time>',
@@ -135,6 +138,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
       'up --nodes 1 --store memory',
       'up --data /srv/archipelago --detach --json',
       'up --detach --timeout 10m',
+      'up --key-file store.key',
       'up --nodes 1 --listen /ip4/10.0.0.1/tcp/7001 --store-directory /mnt/archipelago',
       'up --store rados --ceph-conf /etc/ceph/ceph.conf --ceph-user client.archipelago --ceph-namespace prod',
       'up --store rados --ceph-conf /etc/ceph/ceph.conf --disk-cache /mnt/ssd --disk-cache-size 100G',
@@ -148,14 +152,15 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
         storeDirectory = null,
         detach = false,
         keepLevel = false,
+        keyFile,
         data,
       } = options;
       if (isRemote({}, currentContext()))
         printDiagnostic('warning: ARCHIPELAGO_URL is set, so other commands will not use this cluster', 'warn');
-      const [ceph, diskCache] = [cephOf(options), diskCacheOf(options)];
+      const storage = { store, storeDirectory, ceph: cephOf(options), diskCache: diskCacheOf(options), keyFile };
       const timeoutMs = options.timeout === undefined ? null : parseTimeout(options.timeout);
       await handlers.up(
-        { directory: data, nodes, store, ceph, diskCache, listen, storeDirectory, detach, keepLevel, timeoutMs },
+        { directory: data, nodes, ...storage, listen, detach, keepLevel, timeoutMs },
         outputFor(asJson),
       );
       return null;

@@ -49,6 +49,7 @@ interface InitFlags extends PlacementOptions, ServiceFlags, GatewayFlags, CephFl
   dataListen?: string;
   store: string;
   storeDirectory?: string;
+  keyFile?: string;
 }
 
 export function addInit(cluster: Command, session: CliSession, handlers: CliHandlers): void {
@@ -74,12 +75,14 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
       ),
       ...cephOptions('Ceph configuration file, for --store rados (default: /etc/ceph/ceph.conf)'),
       ...diskCacheOptions(),
+      newKeyFileOption(),
       ...gatewayOptions(),
       ...serviceOptions(),
     ],
     examples: [
       'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago',
       'cluster init --listen 10.0.0.1 --store rados --ceph-user client.archipelago --ceph-namespace prod',
+      'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago --key-file /etc/archipelago/store.key',
       'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago --objects 10.0.0.1:443 --objects-cert ' +
         'cert.pem --objects-key key.pem',
     ],
@@ -95,6 +98,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
         ceph: cephOf(options),
         objects: gatewayOf(options),
         diskCache: diskCacheOf(options),
+        keyFile: options.keyFile,
       };
       await handlers.init({ ...node, ...placementOf(options), ...serviceOf(options) }, outputFor(asJson));
       return null;
@@ -135,6 +139,13 @@ export function serviceOptions(): Option[] {
 
 export function serviceOf({ user, timeout }: ServiceFlags): ServiceOptions {
   return { user: user ?? null, timeoutMs: timeout === undefined ? null : parseTimeout(timeout) };
+}
+
+export function newKeyFileOption(): Option {
+  return new Option(
+    '--key-file <file>',
+    "encrypt a new cluster's store with the key in this file; if the key is lost, all data is lost",
+  );
 }
 
 export function zoneOption(): Option {

@@ -142,6 +142,7 @@ interface JoinFlags extends PlacementOptions, ServiceFlags, GatewayFlags, DiskCa
   listen?: string;
   dataListen?: string;
   storeDirectory?: string;
+  keyFile?: string;
 }
 
 function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): void {
@@ -172,6 +173,10 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
         '--store-directory <dir>',
         "path of the cluster's `file` store on this host (default: the same as on the inviting node)",
       ),
+      new Option(
+        '--key-file <file>',
+        'file with a key of the encrypted store on this host (default: the same path as on the inviting node)',
+      ),
       ...diskCacheOptions(),
       zoneOption(),
       new Option('--no-voter', 'keep the node a Raft learner, so that it never votes or leads'),
@@ -186,7 +191,8 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
     local: true,
     async run({ args, options, asJson }) {
       const { name, data: directory = null, listen = null, dataListen = null, storeDirectory = null } = options;
-      const node = { name, directory, listen, dataListen, storeDirectory, objects: gatewayOf(options) };
+      const { keyFile } = options;
+      const node = { name, directory, listen, dataListen, storeDirectory, keyFile, objects: gatewayOf(options) };
       await handlers.join(
         { token: args[0]!, ...node, diskCache: diskCacheOf(options), ...placementOf(options), ...serviceOf(options) },
         outputFor(asJson),

@@ -2,6 +2,8 @@
 import { ArchipelagoError } from '../../../base/index.ts';
 import { clusterOfFileStore } from '../../../blocker/index.ts';
 import { jobServer } from '../../../daemon/job/serve.ts';
+import { checkStoreKey } from '../../../daemon/open-store.ts';
+import { keyFileOf } from '../../../daemon/store-key.ts';
 import { becomeUser } from '../../../daemon/users.ts';
 import { refuseContent } from '../new-store.ts';
 import { checkCeph, findCephCluster } from './ceph.ts';
@@ -14,6 +16,7 @@ export const serveAccessCheck = jobServer(ACCESS_CHECK_JOB, async ({ user, store
     for (const file of files) checkReadable(file, user);
     if (store.kind === 'file') await checkStoreDirectory(store.directory, isNewCluster ? null : clusterId, user);
     if (store.kind === 'rados') await checkCeph(store, clusterId, isNewCluster);
+    if (!isNewCluster && keyFileOf(store) !== undefined) await checkStoreKey(store, clusterId);
   } catch (error) {
     throw ArchipelagoError.from(error, `checking the store as the user ${user.name}`);
   }

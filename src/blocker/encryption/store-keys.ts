@@ -1,0 +1,81 @@
+/** The key slots of an unlocked store. The caller must serialize changes, and decide which slots the nodes need. */
+import { ArchipelagoError } from '../../base/index.ts';
+import {
+  addSlot,
+  type KeySlot,
+  openSlot,
+  readSlots,
+  removeSlot,
+  SLOT_DIRECTORIES,
+  SLOT_MACS,
+  type SlotFiles,
+  writeCopies,
+} from '../../crypto/key-slots.ts';
+import type { MasterKey } from '../../crypto/master-key.ts';
+
+export const KEY_DIRECTORIES = [...SLOT_DIRECTORIES, SLOT_MACS];
+/** Each slot can cost a key derivation at the start of every process. */
+const MAX_SLOTS = 8;
+
+export interface StoreSlot {
+  readonly id: string;
+  /** Of two. */
+  readonly intactCopies: number;
+}
+
+const idOf = ({ name, masterId }: KeySlot) => name.slice(masterId.length + 1);
+
+export class StoreKeys {
+  readonly master: MasterKey;
+  private readonly files: SlotFiles;
+
+  constructor(files: SlotFiles, master: MasterKey) {
+    this.files = files;
+    this.master = master;
+  }
+
+  async list(): Promise<StoreSlot[]> {
+    const slots = await this.read();
+    return slots.map((slot) => ({ id: idOf(slot), intactCopies: SLOT_DIRECTORIES.length - slot.lostCopies.length }));
+  }
+
+  /** Returns the ids of the slots that a user's key opens. */
+  async openedBy(key: Buffer): Promise<string[]> {
+    return (await this.select(await this.read(), key)).map(idOf);
+  }
+
+  /** If the key has a slot already, this only restores that slot's lost copy. */
+  async add(key: Buffer): Promise<{ id: string; created: boolean }> {
+    const slots = await this.read();
+    const [existing] = await this.select(slots, key);
+    if (existing !== undefined) {
+      // Also without a lost copy: an interrupted call may not have synced the directories.
+      await writeCopies(this.files, existing.lostCopies, existing.wrapped!);
+      return { id: idOf(existing), created: false };
+    }
+    if (slots.length >= MAX_SLOTS) {
+      throw new ArchipelagoError('conflict', `the store has ${slots.length} key slots, which is the limit`, {
+        hint: 'remove an unused one with `archipelago store-key rm`',
+      });
+    }
+    return { id: idOf(await addSlot(this.files, this.master, key)), created: true };
+  }
+
+  /** Succeeds for a missing slot. */
+  async remove(id: string): Promise<void> {
+    const slot = (await this.read()).find((each) => idOf(each) === id);
+    if (slot !== undefined) await removeSlot(this.files, slot);
+  }
+
+  /** Slots of other store keys are left by interrupted creations. */
+  private async read(): Promise<KeySlot[]> {
+    return (await readSlots(this.files)).filter(({ masterId }) => masterId === this.master.id);
+  }
+
+  /** It derives one key at a time, because each takes 32 MiB and a thread that I/O needs. */
+  private async select(slots: readonly KeySlot[], key: Buffer): Promise<KeySlot[]> {
+    const opened: KeySlot[] = [];
+    for (const slot of slots) if (slot.wrapped !== null && (await openSlot(slot, key)) !== null) opened.push(slot);
+    return opened;
+  }
+}
