@@ -1,17 +1,31 @@
 /** Reads and removes registry backups in the store for the control process. */
 import { ArchipelagoError } from '../base/index.ts';
-import type { BackupParts } from '../blocker/index.ts';
+import type { BackupParts, PartName } from '../blocker/index.ts';
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
-import { type BackupOrigin, decodeOrigin } from './registry-backup/format.ts';
+import { type BackupOrigin, decodeOrigin, UNAUTHENTIC_PART } from './registry-backup/format.ts';
 import { LAST_PART } from './registry-backup/sets.ts';
 
 export async function readCopies(copies: BackupParts): Promise<RegistryBackupPart[]> {
   const parts: RegistryBackupPart[] = [];
   for (const { set, part } of await copies.listParts()) {
-    const bytes = await copies.readPart({ set, part });
+    const bytes = await readPart(copies, { set, part });
     if (bytes !== null) parts.push({ set, part, bytes: Buffer.from(bytes).toString('base64') });
   }
   return parts;
+}
+
+/** A part that fails its authentication counts as missing, so that the leader writes it again. */
+export async function hasPart(copies: BackupParts, name: PartName): Promise<boolean> {
+  const bytes = await readPart(copies, name);
+  return bytes !== null && bytes !== UNAUTHENTIC_PART;
+}
+
+/** Damage to one part must not hide the others from a recovery, whether or not the store is encrypted. */
+function readPart(copies: BackupParts, name: PartName): Promise<Uint8Array | null> {
+  return copies.readPart(name).catch((error: unknown) => {
+    if (error instanceof ArchipelagoError && error.code === 'corrupt') return UNAUTHENTIC_PART;
+    throw error;
+  });
 }
 
 export async function removeSets(copies: BackupParts, sets: readonly number[]): Promise<void> {

@@ -15,13 +15,14 @@ import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
 import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
-import { invalidateSets, readCopies, removeSets } from '../../recovery/registry-backups.ts';
+import { hasPart, invalidateSets, readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { WriterPids } from '../../services/nbd-clients/writer-pids.ts';
 import { sweeperMethods } from '../../services/nodes/removed-node-sweeper.ts';
 import { DiskCacheWatch } from '../../services/probes/disk-cache.ts';
+import { storeKeyMethods } from '../../services/store-keys/data-methods.ts';
 import {
   type Binding,
   BlockBudget,
@@ -179,12 +180,13 @@ export function serviceMethods(
     };
   return {
     writeCopy: ({ set, part, bytes }) => data().store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64')),
-    hasCopy: async (name) => (await data().store.backups.readPart(name)) !== null,
+    hasCopy: (name) => hasPart(data().store.backups, name),
     removeCopies: ({ sets }) => removeSets(data().store.backups, sets),
     invalidateCopies: ({ sets }) => invalidateSets(data().store.backups, sets),
     readCopies: () => readCopies(data().store.backups),
     listCopies: async () => (await data().store.backups.listParts()).map(({ set }) => set),
     ...sweeperMethods(() => data().store),
+    ...storeKeyMethods(data),
     ...inspectionMethods(data),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {

@@ -21,6 +21,9 @@ import { z } from 'zod';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { StoredEntry } from '../../registry/index.ts';
 
+/** Stands in for a part that an encrypted store has refused to decrypt. */
+export const UNAUTHENTIC_PART = Buffer.from('unauthentic');
+
 const VERSION = 1;
 const FULL = 'archipelago-registry';
 const CHANGES = 'archipelago-registry-changes';
@@ -132,6 +135,7 @@ function decode<Head extends z.ZodType>(
   schema: Head,
   what: string,
 ): { head: z.output<Head>; entries: ChangedEntry[] } {
+  if (UNAUTHENTIC_PART.equals(bytes)) throw corrupt(what, 'it fails its authentication');
   let text: Buffer;
   try {
     text = gunzipSync(bytes, { maxOutputLength: MAX_TEXT_BYTES });
