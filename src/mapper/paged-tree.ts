@@ -222,10 +222,14 @@ export class PagedTree implements LogContent<EntryChange> {
   }
 }
 
-/** A client would take `not-found` to mean that its volume or object does not exist. */
+/**
+ * A client would take `not-found` to mean that its volume or object does not exist. An encrypted store reports a page
+ * that fails its authentication as `corrupt`, without a remedy.
+ */
 function missingAsCorrupt(error: unknown): never {
-  if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
-  throw new ArchipelagoError('corrupt', `the map refers to a missing page: ${error.message}`, {
+  if (!(error instanceof ArchipelagoError && (error.code === 'not-found' || error.code === 'corrupt'))) throw error;
+  const state = error.code === 'corrupt' ? 'damaged' : 'missing';
+  throw new ArchipelagoError('corrupt', `the map refers to a ${state} page: ${error.message}`, {
     cause: error,
     hint: 'put the page back into the store; see "Damaged map" in docs/guides/disaster-recovery.md',
   });

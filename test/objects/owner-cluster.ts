@@ -4,7 +4,13 @@
  */
 import { SimRegistry } from '../../chaos/sim/volume/registry.ts';
 import { type ArchipelagoError, type LivenessEpoch, silentLog, type VolumeId } from '../../src/base/index.ts';
-import { type BlockStore, openMemoryStore, storeCall, type VolumeStore } from '../../src/blocker/index.ts';
+import {
+  type BlockStore,
+  type NodeStore,
+  openMemoryStore,
+  storeCall,
+  type VolumeStore,
+} from '../../src/blocker/index.ts';
 import { PageCache } from '../../src/mapper/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
 import type { ObjectRecord } from '../../src/objects/core/records.ts';
@@ -24,11 +30,12 @@ export const CONTAINER = { account: 'demo', container: 'box' };
 
 export class OwnerCluster {
   readonly clock = new TestClock();
-  readonly store = openMemoryStore();
+  readonly store: NodeStore;
   readonly registry = new SimRegistry();
   private readonly nodes: OwnerNode[] = [];
 
-  constructor() {
+  constructor(store = openMemoryStore()) {
+    this.store = store;
     for (let level = 2; level <= LATEST_LEVEL; level++) this.apply({ type: 'raiseLevel', level });
     this.apply({ type: 'createTable', createdAt: CREATED_AT });
   }

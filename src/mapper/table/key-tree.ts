@@ -82,10 +82,10 @@ export class KeyTree {
 
   /** An I/O error is damage of one page only if it recurs while the store still reads the root. */
   private async readAgain(ref: PageRef, error: unknown): Promise<Uint8Array> {
-    if (!hasCode(error, 'io-error') || this.root === null) throw hasCode(error, 'not-found') ? damaged(error) : error;
+    if (!hasCode(error, 'io-error') || this.root === null) throw isLost(error) ? damaged(error) : error;
     await this.store.readPage(this.root.generation, this.root.sequence).catch(() => Promise.reject(error));
     return this.cache.readOnce(this.store, ref).catch((again: unknown) => {
-      throw hasCode(again, 'io-error') || hasCode(again, 'not-found') ? damaged(again) : again;
+      throw hasCode(again, 'io-error') || isLost(again) ? damaged(again) : again;
     });
   }
 
@@ -164,6 +164,8 @@ export class KeyTree {
 }
 
 const hasCode = (error: unknown, code: ErrorCode): boolean => error instanceof ArchipelagoError && error.code === code;
+/** An encrypted store reports a page that fails its authentication as `corrupt`. */
+const isLost = (error: unknown): boolean => hasCode(error, 'not-found') || hasCode(error, 'corrupt');
 
 /** A client would take `not-found` to mean that its object does not exist. */
 function damaged(error: unknown): ArchipelagoError {

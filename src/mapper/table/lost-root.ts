@@ -28,8 +28,8 @@ export async function* rootCandidates(
   }
   for (const name of [...lastPages.values()].sort((a, b) => b.generation - a.generation || b.sequence - a.sequence)) {
     const bytes = await store.readPage(name.generation, name.sequence).catch((error: unknown) => {
-      // Garbage collection has removed it since the listing.
-      if (error instanceof ArchipelagoError && error.code === 'not-found') return null;
+      // Garbage collection has removed it since the listing, or it fails its authentication.
+      if (error instanceof ArchipelagoError && (error.code === 'not-found' || error.code === 'corrupt')) return null;
       throw error;
     });
     if (bytes === null) continue;

@@ -1,6 +1,7 @@
 /** An object index of three levels in a memory store, and ways to damage it. */
 import { expect } from 'vitest';
 import { type Epoch, nextTurn, type PageRef, silentLog } from '../../../src/base/index.ts';
+import type { NodeStore } from '../../../src/blocker/index.ts';
 import { decodeHeader, OpenTable, PageCache, StoredTable, type TableEntry, toText } from '../../../src/mapper/index.ts';
 import { TablePage } from '../../../src/mapper/table/core/page.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
@@ -28,15 +29,21 @@ export interface StoredPage {
 }
 
 export class DamagedIndex {
-  readonly cluster = new OwnerCluster();
+  readonly cluster: OwnerCluster;
   readonly names: string[] = [];
-  node = this.cluster.start('n0');
+  node: OwnerNode;
   private starts = 0;
-  private readonly content = this.cluster.store as unknown as StoreContent;
+  private readonly content: StoreContent;
+
+  constructor(store?: NodeStore) {
+    this.cluster = new OwnerCluster(store);
+    this.node = this.cluster.start('n0');
+    this.content = this.cluster.store as unknown as StoreContent;
+  }
 
   /** A public container with `count` objects, of which every tenth expires. All records are in pages. */
-  static async create(count: number): Promise<DamagedIndex> {
-    const index = new DamagedIndex();
+  static async create(count: number, store?: NodeStore): Promise<DamagedIndex> {
+    const index = new DamagedIndex(store);
     await index.node.owner.handle('changeContainer', { ...CONTAINER, headers: PUBLIC, mayCreate: true });
     const upload = await index.node.upload('');
     for (let number = 0; number < count; number++) index.names.push(nameOf(number));

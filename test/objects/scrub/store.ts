@@ -1,7 +1,7 @@
 /** Objects and snapshots in memory, with the means to damage their blocks. */
 import { expect } from 'vitest';
 import { type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
-import type { ObjectName } from '../../../src/blocker/index.ts';
+import { type NodeStore, type ObjectName, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { BlockMap } from '../../../src/mapper/core/block-map.ts';
 import { FIRST_PAGE_SEQUENCE } from '../../../src/mapper/core/live.ts';
@@ -37,9 +37,9 @@ export class StoreFixture {
     await this.onCommand(command);
     this.harness.do<DamageCommand['type']>(command);
   });
-  readonly world = newWorld(this.clock, { damage: this.damageRecord, supports: async () => this.isAtLevel4 });
-  readonly store = this.world.blockStore;
-  readonly index: ObjectService = this.world.objects;
+  readonly world: ReturnType<typeof newWorld>;
+  readonly store: NodeStore;
+  readonly index: ObjectService;
   /** The registry's volumes and snapshots. */
   records: VolumeRecord[] = [];
   /** The number of times that a block object was opened for reading. */
@@ -48,7 +48,10 @@ export class StoreFixture {
   onRead: () => void = () => undefined;
   private lastId = 1_000_000;
 
-  private constructor(level: number) {
+  private constructor(level: number, blockStore: NodeStore) {
+    this.world = newWorld(this.clock, { blockStore, damage: this.damageRecord, supports: async () => this.isAtLevel4 });
+    this.store = blockStore;
+    this.index = this.world.objects;
     this.harness.startNode('n1');
     this.harness.do({ type: 'raiseLevel', level });
     this.damageRecord.replace(this.registry.damageEntries());
@@ -63,8 +66,8 @@ export class StoreFixture {
     };
   }
 
-  static async create(level: number = LATEST_LEVEL): Promise<StoreFixture> {
-    const fixture = new StoreFixture(level);
+  static async create(level: number = LATEST_LEVEL, blockStore = openMemoryStore()): Promise<StoreFixture> {
+    const fixture = new StoreFixture(level, blockStore);
     await fixture.request('PUT', '');
     return fixture;
   }
