@@ -7,6 +7,7 @@ import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { type BugRow, lineOf, measureBug, TABLE_HEAD } from './bug-table.ts';
+import { FIRST_ENCRYPTED_SEED } from './encryption.ts';
 import { checkRecord, searchSeed } from './recorded-seeds.ts';
 import { levelOfBug, NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
 import { SCENARIOS, scenarioOf } from './scenarios.ts';
@@ -23,6 +24,7 @@ Runs the production code in a deterministic simulation with injected faults, and
   --seed S         the first seed (default: 1); on its own, run only this seed
   --level L        start at feature level L (default: mostly the latest, otherwise the previous one). Scenarios
                    with objects need 3 or 4. Ignored by raft, fleet, volume-aged, file-aged, --bases and --record.
+  --encrypted      run only the seeds that have an encrypted store: every fifth from ${FIRST_ENCRYPTED_SEED} on
   --minutes M      stop after M minutes
   --threads T      run T seeds in parallel (default: 1, or 2 with --bug)
   --list-bugs      list the planted bugs
@@ -47,6 +49,7 @@ const { values } = parseArgs({
     seeds: { type: 'string' },
     seed: { type: 'string' },
     level: { type: 'string' },
+    encrypted: { type: 'boolean', default: false },
     minutes: { type: 'string' },
     scenario: { type: 'string', default: 'all' },
     bug: { type: 'string' },
@@ -160,6 +163,7 @@ async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Pro
   const endMs = minutes === undefined ? Number.POSITIVE_INFINITY : performance.now() + Number(minutes) * 60_000;
   const startedCpu = process.cpuUsage();
   const first = Number(values.seed ?? 1);
+  let next = first;
   let failed: Outcome | null = null;
   await runSeries(
     {
@@ -171,11 +175,13 @@ async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Pro
       ),
       bug,
       level,
+      isEncrypted: values.encrypted,
       threads: Number(values.threads ?? (bug === null ? 1 : Math.min(2, availableParallelism()))),
       goesOn: () => performance.now() < endMs,
     },
     (outcome) => {
       totals.seeds++;
+      next = Math.max(next, outcome.seed + 1);
       if (outcome.report !== null) add(outcome.report);
       else failed = outcome;
     },
@@ -183,7 +189,7 @@ async function runSeeds(scenarios: readonly Scenario[], bug: string | null): Pro
   const { user, system } = process.cpuUsage(startedCpu);
   const cpuSeconds = (user + system) / 1e6;
   const exit = failed === null ? 0 : await report(failed, bug);
-  if (exit === 0) console.log(bug === null ? `continue with --seed ${first + totals.seeds}` : `${bug} was not found`);
+  if (exit === 0) console.log(bug === null ? `continue with --seed ${next}` : `${bug} was not found`);
   console.log(`faults: ${JSON.stringify(counts)}`);
   console.log(
     `${totals.events} events in ${cpuSeconds.toFixed(1)} CPU seconds: ` +

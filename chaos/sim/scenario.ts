@@ -1,6 +1,7 @@
 /** The interface of a scenario, and the outcome of a run in a form that can be passed between threads. */
 import { ArchipelagoError, AssertionFailure } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
+import { isEncryptedSeed } from './encryption.ts';
 
 /** Totals over all runs, as printed in the last line of the output. */
 export const NO_TOTALS = {
@@ -48,10 +49,10 @@ export interface Scenario {
   canHave?(seed: number, bug: string): boolean;
 }
 
-/** Returns the first seed at or after `from` that can expose the bug. */
+/** Returns the first seed at or after `from` that can expose the bug. The hooks of bugs expect a plain store. */
 export function seedWith({ canHave }: Scenario, from: number, bug: string): number {
   let seed = from;
-  while (canHave?.(seed, bug) === false) seed++;
+  while (isEncryptedSeed(seed) || canHave?.(seed, bug) === false) seed++;
   return seed;
 }
 

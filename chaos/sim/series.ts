@@ -1,5 +1,6 @@
 /** Runs a series of seeds, in this thread or in workers, until one fails or none is left. */
 import { Worker } from 'node:worker_threads';
+import { encryptedSeedFrom } from './encryption.ts';
 import { type Outcome, runSeed, type Scenario, seedWith } from './scenario.ts';
 
 export interface Series {
@@ -9,6 +10,8 @@ export interface Series {
   readonly count: number;
   readonly bug: string | null;
   readonly level?: number | undefined;
+  /** Skips the seeds that have a plain store. They do not count. */
+  readonly isEncrypted?: boolean;
   readonly threads: number;
   /** Returns true if there is time for another run. */
   readonly goesOn: () => boolean;
@@ -26,11 +29,17 @@ interface Draw {
 export async function runSeries(series: Series, tell: (outcome: Outcome) => void): Promise<void> {
   const { scenarios, first, count, bug, level, threads, goesOn } = series;
   let next = first;
+  let end = first + count;
   const failures: Outcome[] = [];
   const draw = (): Draw | null => {
     const [only] = scenarios;
     if (bug !== null && only !== undefined) next = seedWith(only, next, bug);
-    if (failures.length > 0 || next >= first + count || !goesOn()) return null;
+    if (series.isEncrypted) {
+      const skipped = encryptedSeedFrom(next) - next;
+      next += skipped;
+      end += skipped;
+    }
+    if (failures.length > 0 || next >= end || !goesOn()) return null;
     const seed = next++;
     return { scenario: scenarios[seed % scenarios.length] as Scenario, seed };
   };

@@ -90,7 +90,7 @@ export async function execute(plan: Plan): Promise<Execution> {
   try {
     run.note(
       'start',
-      `${plan.nodes} nodes over a store like ` +
+      `${plan.nodes} nodes over ${plan.isEncrypted ? 'an encrypted' : 'a'} store like ` +
         `${plan.isStoreExact ? 'rados' : 'file'}${plan.collectsByItself ? ', with automatic garbage collection' : ''}`,
     );
     for (let count = 0; count < plan.nodes; count++) await run.succeed(cluster.start(cluster.newName()));

@@ -1,5 +1,6 @@
 /** All features together, through disasters, compared with a model. */
 import { Violation } from '../../checkers/checker.ts';
+import { isEncryptedSeed } from '../encryption.ts';
 import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';
 import { execute, type Plan, planOf, reduce } from './plan.ts';
@@ -14,7 +15,7 @@ export function modelScenario(
   executePlan = execute,
 ): Scenario {
   const runSeed: Scenario['run'] = async (seed, bugName, level) => {
-    const plan = { ...planOfSeed(seed), ...(level && { level }) };
+    const plan = { ...planOfSeed(seed), isEncrypted: isEncryptedSeed(seed), ...(level && { level }) };
     const restore = bugs.find(({ name }) => name === bugName)?.plant();
     const execution = await executePlan(plan).finally(restore);
     if (execution.error === null) {

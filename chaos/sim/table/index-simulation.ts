@@ -7,13 +7,14 @@ import { ClosedLogs } from '../../../src/mapper/index.ts';
 import type { IndexCaller } from '../../../src/objects/calls.ts';
 import { BlockIdAllocator } from '../../../src/objects/data/block-ids.ts';
 import { GatewayGenerations } from '../../../src/objects/data/gateway-generations.ts';
+import { isEncryptedSeed } from '../encryption.ts';
 import { ManualClock } from '../manual-clock.ts';
 import { Stuck } from '../scenario.ts';
 import { nextTurn } from '../turns.ts';
 import { expectNothingDead, SimCollector } from '../volume/collector.ts';
 import { SimRegistry } from '../volume/registry.ts';
 import type { SteppedStore, StorageBackend } from '../volume/setting.ts';
-import { simulatedBackend } from '../volume/store.ts';
+import { encryptedBackend, simulatedBackend } from '../volume/store.ts';
 import type { Hooks } from './bugs.ts';
 import { OwnerProcess } from './owner-process.ts';
 import { SimRequests } from './requests.ts';
@@ -83,7 +84,8 @@ export abstract class IndexSimulation {
       guard,
     });
     this.ask = this.requests.ask;
-    this.ground = simulatedBackend(this.prng.chance(0.5) ? 'guard' : 'copy');
+    const ground = simulatedBackend(this.prng.chance(0.5) ? 'guard' : 'copy');
+    this.ground = isEncryptedSeed(options.seed) ? encryptedBackend(ground) : ground;
     this.processes = NODES.map((node) => this.start(node));
     this.registry.apply({ type: 'raiseLevel', level: options.level });
     this.registry.apply({ type: 'createTable', createdAt: new Date(0).toISOString() });

@@ -1,6 +1,7 @@
 /** Volumes over one disk, with crashes, failovers, power failures and GC. */
 import { Prng, supports } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { isEncryptedSeed } from '../encryption.ts';
 import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
 import { PLACED_BUGS } from './bugs/placed.ts';
@@ -22,6 +23,7 @@ function drawOptions(seed: number): SimulationOptions {
   const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
   return {
     seed,
+    isEncrypted: isEncryptedSeed(seed),
     steps: pick([200, 400, 700]),
     faults: random.chance(0.3),
     deaths: pick([0.004, 0.02]),

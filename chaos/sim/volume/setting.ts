@@ -86,6 +86,7 @@ export interface SimulationOptions {
   readonly aging?: Aging;
   /** The first volume starts from a map with placed entries, not from an empty one. */
   readonly isPlaced?: boolean;
+  readonly isEncrypted?: boolean;
   /** A simulated store over a simulated disk by default. */
   readonly ground?: StorageBackend;
   /** The probability of a crash per step. */

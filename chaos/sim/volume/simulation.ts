@@ -37,7 +37,7 @@ import {
   type SteppedStore,
   type StorageBackend,
 } from './setting.ts';
-import { simulatedBackend } from './store.ts';
+import { encryptedBackend, simulatedBackend } from './store.ts';
 
 const MAX_ABORTED_TAKEOVER_STEPS = 200;
 const MAX_MERGE_TURNS = 150;
@@ -123,7 +123,8 @@ export class VolumeSimulation {
     this.agedGuests = options.aging ? new AgedGuests(this, options.aging.ordinaryIos) : null;
     this.prng = new Prng(options.seed);
     const fence = this.prng.chance(0.5) ? 'guard' : 'copy';
-    this.disk = options.ground ?? simulatedBackend(fence);
+    const ground = options.ground ?? simulatedBackend(fence);
+    this.disk = options.isEncrypted ? encryptedBackend(ground) : ground;
     this.process = new Process(this.disk.open(this.prng.next32()));
   }
 

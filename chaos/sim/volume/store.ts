@@ -3,6 +3,7 @@
  * In-flight operations then land completely, partly or not at all. The disk survives.
  */
 import { ArchipelagoError, type Epoch, type Generation, Prng, type VolumeId } from '../../../src/base/index.ts';
+import { overriding } from '../../../src/blocker/encryption/overriding.ts';
 import { objectExists, pageMissing, superseded } from '../../../src/blocker/errors.ts';
 import { ObjectCache } from '../../../src/blocker/object-cache.ts';
 import type {
@@ -14,6 +15,7 @@ import type {
   Takeover,
   VolumeLog,
 } from '../../../src/blocker/store.ts';
+import { encryptInPlace } from '../encryption.ts';
 import { type Fence, SimDisk, type SimLog, settleLog } from './disk.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { SimObject } from './object.ts';
@@ -276,6 +278,11 @@ export class SimStore implements SteppedStore {
 function nameOf(text: string): ObjectName {
   const [generation, index] = text.split('/').map(Number) as [Generation, number];
   return { generation, index };
+}
+
+/** Returns the same storage, whose stores are encrypted. */
+export function encryptedBackend(backend: StorageBackend): StorageBackend {
+  return overriding(backend, { open: (seed) => encryptInPlace(backend.open(seed)) });
 }
 
 export function simulatedBackend(fence: Fence): StorageBackend {

@@ -22,7 +22,7 @@ export interface NodeCall {
 export class Cluster {
   readonly settings: Settings;
   readonly time: Time;
-  readonly faults = new FaultyStore();
+  readonly faults: FaultyStore;
   readonly log = new RegistryLog();
   /** The running nodes. */
   readonly nodes = new Map<string, Node>();
@@ -39,6 +39,7 @@ export class Cluster {
   /** Clusters that run at the same time share `time`. */
   constructor(settings: Settings, time = new Time()) {
     this.time = time;
+    this.faults = new FaultyStore(settings.isEncrypted);
     this.settings = settings;
     this.lags = settings.lagSeed === undefined ? null : new Prng(settings.lagSeed);
   }

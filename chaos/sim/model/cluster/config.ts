@@ -16,6 +16,7 @@ export interface Settings {
   readonly leaseMs?: number;
   /** Enables more cells in each block, merges and tiny leaves. */
   readonly isAged?: boolean;
+  readonly isEncrypted?: boolean;
   readonly clusterId?: string;
 }
 

@@ -45,7 +45,7 @@ async function inDirectory(
     const config = configOf(name, cluster.settings, directory);
     const { clock } = new Host(name, cluster.time.scheduler, 1, () => undefined);
     const localBases = cluster.localBasesOf(name);
-    await work(config, { clock, version: VERSION, localBases, openStore: async () => cluster.faults.store });
+    await work(config, { clock, version: VERSION, localBases, openStore: async () => cluster.faults.plaintext });
     const registry = new Registry();
     const { index, term } = await withStorage(config, (storage) => Survivor.open(storage, registry));
     cluster.log.restart({ index, term, entries: [...registry.entries()] });

@@ -2,9 +2,11 @@
  * The memory store, with the faults of a real one: it can be full, refuse registry backups, and lose or damage a log.
  */
 import { ArchipelagoError, type Epoch, type VolumeId } from '../../../../src/base/index.ts';
+import { overriding } from '../../../../src/blocker/encryption/overriding.ts';
 import { refuse } from '../../../../src/blocker/errors.ts';
-import { type NodeStore, openMemoryStore, type VolumeStore } from '../../../../src/blocker/index.ts';
+import { encryptStore, type NodeStore, openMemoryStore, type VolumeStore } from '../../../../src/blocker/index.ts';
 import { ObjectCache } from '../../../../src/blocker/object-cache.ts';
+import { SIM_KEY } from '../../encryption.ts';
 
 const CACHE_BYTES = 1 << 20;
 
@@ -15,7 +17,10 @@ export interface StoredLog {
 }
 
 export class FaultyStore {
+  /** The driver. It has ciphertext if the store is encrypted. */
   readonly store: NodeStore = openMemoryStore();
+  /** The store as a node reads it, without a cache. */
+  readonly plaintext: NodeStore;
   /** True: it behaves like RADOS, where every acknowledged write is durable. False: like the file store. */
   isExact = false;
   /** `blocks`: only the reserve for pages and logs is left. `everything`: the reserve is used up too. */
@@ -29,7 +34,7 @@ export class FaultyStore {
   slowJournal: { readonly volume: VolumeId; readonly epoch: Epoch; readonly appends: (() => void)[] } | null = null;
   private readonly caches: ObjectCache[] = [];
 
-  constructor() {
+  constructor(isEncrypted = false) {
     const { store } = this;
     const [takeOver, writeBlock] = [store.takeOver.bind(store), store.writeBlock.bind(store)];
     store.takeOver = async (...parameters) => {
@@ -54,6 +59,7 @@ export class FaultyStore {
       if (this.fullFor === 'everything') throw noSpace();
       await this.replacePart(...parameters);
     };
+    this.plaintext = isEncrypted ? encryptStore(store, SIM_KEY) : store;
   }
 
   /** Returns the store as one process sees it: through its own object cache, as on RADOS. */
@@ -64,6 +70,7 @@ export class FaultyStore {
       immutableObject: (generation, index) => cache.object(generation, index),
       evict: ({ generation, index }) => cache.forget(generation, index),
     };
+    if (this.plaintext.cipher) return encryptStore(overriding(this.store, cached), SIM_KEY);
     return new Proxy(this.store, { get: (store, name: keyof NodeStore) => cached[name] ?? store[name] });
   }
 

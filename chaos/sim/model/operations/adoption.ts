@@ -114,7 +114,7 @@ export async function finishRecovery(run: Run, { live }: Rollback): Promise<void
 export async function removeIncompleteBases(run: Run, lostState: RegistryState, lacksBackup: boolean): Promise<void> {
   for (const record of [...run.registry.volumes()].filter(isBackupSnapshot)) {
     const { id, name, root } = record;
-    const report = lacksBackup ? await blocksOf(run.cluster.faults.store, { id: null, root }) : null;
+    const report = lacksBackup ? await blocksOf(run.cluster.faults.plaintext, { id: null, root }) : null;
     const problem = doubtOf(record) ?? report?.problem ?? null;
     if (problem === null) continue;
     if (registryOf(lostState).byId(id) !== null)

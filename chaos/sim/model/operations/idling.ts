@@ -26,7 +26,7 @@ export async function countGarbage({ faults, log: { registry }, time }: Cluster)
   const cycle = new GcCycle(
     { cycle: 0, nextGeneration, nextVolumeId },
     {
-      store: Object.assign(Object.create(faults.store), dryRun),
+      store: Object.assign(Object.create(faults.plaintext), dryRun),
       bootId: 'boot',
       closed: new ClosedLogs(),
       records: async () => [...registry.records()],

@@ -25,10 +25,9 @@ export async function newestStoredState(run: Run): Promise<RegistryState | null>
 }
 
 async function originOf(run: Run, name: PartName): Promise<ChangesOrigin | null> {
-  const bytes = await run.cluster.faults.store.backups.readPart(name);
-  if (bytes === null) return null;
   try {
-    return JSON.parse(gunzipSync(bytes).toString().split('\n', 1)[0]!);
+    const bytes = await run.cluster.faults.plaintext.backups.readPart(name);
+    return bytes && JSON.parse(gunzipSync(bytes).toString().split('\n', 1)[0]!);
   } catch {
     // The part is damaged.
     return null;

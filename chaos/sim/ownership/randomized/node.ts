@@ -3,6 +3,7 @@
  */
 import { AssertionFailure, type Prng } from '../../../../src/base/index.ts';
 import { configurationOf } from '../../../../src/raft/index.ts';
+import { encryptInPlace } from '../../encryption.ts';
 import { Host } from '../../host.ts';
 import { Disk, type DiskCounts, SimulatedDiskError } from '../../raft/disk.ts';
 import { CachedStore, TimedCacheDisk } from './cached-store.ts';
@@ -113,6 +114,7 @@ export class SimNode {
     for (const other of this.dataPeers) links.set(other, sim.pair(name, other).begin(name, dataHost));
     const parameters = [sim.disk, this.random.next32(), dataHost, this.storeConditions] as const;
     const store = this.cacheDisk ? new CachedStore(...parameters, this.cacheDisk) : new TimedStore(...parameters);
+    if (sim.setting.isEncrypted) encryptInPlace(store);
     store.atOnce = this.random.below(3) * 0.2;
     this.data = new DataProcess({
       name,

@@ -43,6 +43,7 @@ export interface Setting {
   readonly cacheBytes?: number;
   /** Enables merges of partial blocks. */
   readonly merges: boolean;
+  readonly isEncrypted?: boolean;
   /** Injects store errors in addition to delays. */
   readonly storeErrors: boolean;
   /**

@@ -6,6 +6,7 @@ import { Violation } from '../../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../../checkers/leases-end-first.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { AgingWatch } from '../../aging.ts';
+import { isEncryptedSeed } from '../../encryption.ts';
 import { drawLevel } from '../../levels.ts';
 import type { Network } from '../../network.ts';
 import type { DiskCounts } from '../../raft/disk.ts';
@@ -95,7 +96,7 @@ export class OwnershipSimulation extends SimCluster {
   ) {
     const random = new Prng(seed);
     const pattern = patterns[seed % patterns.length] ?? null;
-    const drawn = drawSetting(random.fork());
+    const drawn = { ...drawSetting(random.fork()), isEncrypted: isEncryptedSeed(seed) };
     const setting = pattern === null ? drawn : forPattern(drawn, pattern.guests);
     super(isAged ? forAging(setting) : isCached ? forCaching(setting, random.fork()) : setting, random);
     this.bug = bug;
