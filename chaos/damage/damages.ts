@@ -61,10 +61,11 @@ export function damagesOf(store: SweptStore, object: string, { data, attributes 
   ];
 }
 
-/** Numbers in the name lose their leading zeros. */
+/** Numbers in the name lose their leading zeros, and the random name of the key slot becomes `SLOT`. */
 export function describeDamage({ object, attribute, kind }: Damage): string {
   const name = object.replace(/\b0+(?=[0-9a-f])/g, '');
-  return `${attribute === null ? '' : `attribute ${attribute} of `}${name} ${kind}`;
+  const text = `${attribute === null ? '' : `attribute ${attribute} of `}${name} ${kind}`;
+  return text.replace(/(?<=(keys|slot-macs)\/)\w+\.\w+/, 'SLOT');
 }
 
 export interface AppliedDamage extends Damage {

@@ -3,9 +3,17 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import type { Clock } from '../../src/base/index.ts';
+import { withEncryption } from '../../src/blocker/encryption/with-encryption.ts';
+import { backupPartsIn } from '../../src/blocker/file/backup-parts.ts';
 import { storeIn } from '../../src/blocker/file/store.ts';
 import { thisProcess } from '../../src/blocker/file/system/owner-process.ts';
-import { checkFileStore, type NodeStore, openFileStore } from '../../src/blocker/index.ts';
+import {
+  checkFileStore,
+  KEY_DIRECTORIES,
+  type NodeStore,
+  openFileStore,
+  type UserKey,
+} from '../../src/blocker/index.ts';
 import { filesBelow } from '../process/store-files.ts';
 import { CLUSTER_ID } from './cluster.ts';
 import { inlineFiles as files } from './inline-files.ts';
@@ -16,17 +24,22 @@ const STOPPED_CLOCK: Clock = { nowMs: () => 0, wallMs: () => 0, setTimer: () => 
 
 export class SweptFiles implements SweptStore {
   readonly isExact = false;
+  readonly key: UserKey | undefined;
   private readonly directory = mkdtempSync(join(tmpdir(), 'archipelago-damage-'));
   /** All nodes run in this process, so the pid does not show which of them are dead. */
   private readonly running = new Set<string>();
   private boots = 0;
 
+  constructor(key?: UserKey) {
+    this.key = key;
+  }
+
   async open(mustExist: boolean): Promise<NodeStore> {
     const { directory, running } = this;
     if (mustExist) await checkFileStore(directory, CLUSTER_ID);
     const options = { directory, clusterId: CLUSTER_ID, clock: STOPPED_CLOCK, sharedDirectory: false, files };
-    const { readStatusRecord, removeStatusRecord, writeStatusRecord, incarnation, beginIncarnation, backups } =
-      await openFileStore(options);
+    const { readStatusRecord, removeStatusRecord, writeStatusRecord, incarnation, beginIncarnation, keys } =
+      await openFileStore({ ...options, key: this.key });
     const process = thisProcess(`boot ${this.boots}`);
     const store = storeIn(options, {
       bootId: process.bootId,
@@ -37,15 +50,16 @@ export class SweptFiles implements SweptStore {
     const closeStore = store.close.bind(store);
     running.add(process.store);
     const close = () => closeStore().finally(() => running.delete(process.store));
-    return Object.assign(store, {
+    const driver = Object.assign(store, {
       readStatusRecord,
       removeStatusRecord,
       writeStatusRecord,
       incarnation,
       beginIncarnation,
-      backups,
+      backups: backupPartsIn(files, directory),
       close,
     });
+    return withEncryption(driver, keys);
   }
 
   reboot(): void {
@@ -88,6 +102,7 @@ export class SweptFiles implements SweptStore {
     if (name.startsWith('blocks/')) return 'block';
     if (name.startsWith('volumes/')) return 'log';
     if (name.startsWith('notes/')) return 'note';
+    if (KEY_DIRECTORIES.includes(dirname(name))) return 'key slot';
     return name.startsWith('registry/') && !/\.0+$/.test(name) ? 'backup increment' : 'other';
   }
 

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { silentLog } from '../../src/base/index.ts';
-import { type NodeStore, openRadosStore } from '../../src/blocker/index.ts';
+import { type NodeStore, openRadosStore, type UserKey } from '../../src/blocker/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { type CephCluster, NAMESPACE_PREFIX } from '../ceph/cluster.ts';
 import { CLUSTER_ID } from './cluster.ts';
@@ -19,12 +19,14 @@ interface HexObject {
 export class SweptRados implements SweptStore {
   readonly isExact = true;
   readonly namespace = NAMESPACE_PREFIX + randomUUID();
+  readonly key: UserKey | undefined;
   private readonly place;
   /** The `rados` command would take longer for each object than a case does. */
   private readonly helper;
   private readonly responses: AsyncIterator<string>;
 
-  constructor({ confFile, user, mapsPool, blocksPool }: CephCluster) {
+  constructor({ confFile, user, mapsPool, blocksPool }: CephCluster, key?: UserKey) {
+    this.key = key;
     const { namespace } = this;
     this.place = { confFile, user, mapsPool, blocksPool, namespace, clusterId: CLUSTER_ID };
     const script = join(import.meta.dirname, 'rados-objects.py');
@@ -38,6 +40,7 @@ export class SweptRados implements SweptStore {
     return openRadosStore({
       ...this.place,
       mustExist,
+      key: this.key,
       cacheBytes: 1 << 20,
       onBlocklisted: () => undefined,
       clock: systemClock,
@@ -78,6 +81,7 @@ export class SweptRados implements SweptStore {
     if (name.includes('/block.')) return 'block';
     if (name.includes('/header.') || name.includes('/journal.')) return 'log';
     if (name.includes('/note.')) return 'note';
+    if (name.endsWith('/keys')) return 'key slot';
     return name.includes('/copy.') && !/\.0+$/.test(name) ? 'backup increment' : 'other';
   }
 

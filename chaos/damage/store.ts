@@ -1,5 +1,5 @@
 /** A real store for the sweep: nodes open it through its driver, and the sweep modifies it directly. */
-import type { NodeStore } from '../../src/blocker/index.ts';
+import type { NodeStore, UserKey } from '../../src/blocker/index.ts';
 
 /** A file, or a RADOS object with its extended attributes. */
 export interface RawObject {
@@ -10,10 +10,15 @@ export interface RawObject {
 /** All objects of a store, by name. */
 export type StoreImage = ReadonlyMap<string, RawObject>;
 
-/** All but `block` are metadata. A `backup increment` is a part of a registry backup other than the first. */
-export type ObjectKind = 'block' | 'log' | 'backup increment' | 'note' | 'other';
+/**
+ * All but `block` are metadata. A `backup increment` is a part of a registry backup other than the first. A `key slot`
+ * is one of a slot's two copies, or its MAC.
+ */
+export type ObjectKind = 'block' | 'log' | 'backup increment' | 'key slot' | 'note' | 'other';
 
 export interface SweptStore {
+  /** Present if the store is encrypted. */
+  readonly key: UserKey | undefined;
   /** Whether an append is atomic and durable once it is acknowledged. */
   readonly isExact: boolean;
   /** Opens the store as a starting node does. */

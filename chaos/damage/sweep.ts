@@ -5,9 +5,11 @@
  */
 
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
+import { Violation } from '../checkers/checker.ts';
 import type { AllowanceName } from './allowances.ts';
 import type { Contents } from './contents.ts';
 import { applyDamage, type Damage, damagesOf, describeDamage, putBack } from './damages.ts';
+import { plaintextBlocks, rememberUnwrappedKeys } from './encryption.ts';
 import { isAgedBase, isVerifiedBlock } from './features.ts';
 import { type Situation, situationsOf } from './situations.ts';
 import type { SweptStore } from './store.ts';
@@ -40,7 +42,12 @@ interface Prepared {
   readonly beforeLastRequests: Contents;
 }
 
-export async function sweep({ newStore, isChosen = () => true, onResult }: SweepOptions): Promise<CaseResult[]> {
+export function sweep(options: SweepOptions): Promise<CaseResult[]> {
+  const forget = rememberUnwrappedKeys();
+  return runSituations(options).finally(forget);
+}
+
+async function runSituations({ newStore, isChosen = () => true, onResult }: SweepOptions): Promise<CaseResult[]> {
   const withStore = <Result>(work: (store: SweptStore) => Promise<Result>) => {
     const store = newStore();
     return work(store).finally(() => store.dispose());
@@ -99,10 +106,12 @@ async function* runCases(
   const saved = await first.trial.save();
   const { isRunning } = first.trial;
   await first.trial.cluster.killAll();
+  const blocks = await plaintextBlocks(store, saved.image);
   for (const [object, content] of [...saved.image].sort(([a], [b]) => (a < b ? -1 : 1))) {
     const kind = store.kindOf(object);
-    const hasNoChecksum = kind === 'block' && !isVerifiedBlock(content.data);
-    if (hasNoChecksum && !isAgedBase(content.data)) continue;
+    const block = blocks.get(object);
+    const hasNoChecksum = block !== undefined && !isVerifiedBlock(block);
+    if (hasNoChecksum && !isAgedBase(block)) continue;
     for (const damage of damagesOf(store, object, content)) {
       if (hasNoChecksum && (damage.kind !== 'deleted' || damage.attribute !== null)) continue;
       const name = `${situation.name}: ${describeDamage(damage)}`;
@@ -158,6 +167,8 @@ async function runCase(
   // After a restart, garbage collection also runs before any client has made an owner open the logs.
   if (!trial.isRunning) await trial.inspect('collect');
   await trial.inspect('read', 'collect');
+  if (store.kindOf(damage.object) === 'key slot' && trial.errors.length > 0)
+    throw new Violation('spare-slot-suffices', trial.errors[0]!);
 
   await putBack(store, applied);
   trial.isDamaged = false;

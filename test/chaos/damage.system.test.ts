@@ -1,5 +1,6 @@
 /** A few cases of the damage sweep on the `file` store. test/e2e/soak/damage.long.test.ts runs them all. */
 import { it } from 'vitest';
+import { SWEEP_KEY } from '../../chaos/damage/encryption.ts';
 import { SweptFiles } from '../../chaos/damage/file-store.ts';
 import { expectOutcomes } from './damage-outcomes.ts';
 
@@ -21,4 +22,14 @@ it('gives correct data or an error while a metadata file is damaged, and loses n
     'killed right after a flush: volumes/8/3/journal.2 flipped at the end': 'error',
     'killed right after a flush: volumes/8/3/journal.2 cut by a byte': 'torn journal end',
     'without power right after a flush: volumes/1/3/settled deleted': 'error',
+  }));
+
+it('does so on an encrypted store too, where one damaged copy of a key slot has no effect', () =>
+  expectOutcomes(() => new SweptFiles(SWEEP_KEY), {
+    'stopped: keys/SLOT flipped in the middle': 'no effect',
+    'stopped: spare-keys/SLOT deleted': 'no effect',
+    'stopped: superblock cut in half': 'error',
+    'stopped: pages/1/1 flipped in the middle': 'error',
+    'stopped: blocks/6/2 flipped in the middle': 'error',
+    'killed: volumes/8/3/journal.2 flipped in the middle': 'error',
   }));

@@ -1,5 +1,6 @@
-/** The whole damage sweep, on both stores. */
+/** The whole damage sweep, on both stores, plain and encrypted. */
 import { expect, it } from 'vitest';
+import { SWEEP_KEY } from '../../../chaos/damage/encryption.ts';
 import { SweptFiles } from '../../../chaos/damage/file-store.ts';
 import { SweptRados } from '../../../chaos/damage/rados-store.ts';
 import type { SweptStore } from '../../../chaos/damage/store.ts';
@@ -27,9 +28,20 @@ it(
   TIMEOUT_MS,
 );
 
+it(
+  'passes every case of the damage sweep on an encrypted file store',
+  () => sweepAll('encrypted file', () => new SweptFiles(SWEEP_KEY)),
+  TIMEOUT_MS,
+);
+
 requireTools(CEPH_TOOLS)('on Ceph', () => {
   it('passes every case of the damage sweep', { timeout: TIMEOUT_MS }, async () => {
     const ceph = await sharedCeph();
     await sweepAll('rados', () => new SweptRados(ceph));
+  });
+
+  it('passes every case of the damage sweep with encryption', { timeout: TIMEOUT_MS }, async () => {
+    const ceph = await sharedCeph();
+    await sweepAll('encrypted rados', () => new SweptRados(ceph, SWEEP_KEY));
   });
 });
