@@ -4,7 +4,8 @@
  */
 
 import type { CliHandlers } from '../../api/host/commands.ts';
-import { withTimeout } from '../../base/index.ts';
+import { type Log, withTimeout } from '../../base/index.ts';
+import { installedCipher } from '../../blocker/index.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { becomeDaemonProcess, saveCompiledModules } from '../../daemon/daemon-process.ts';
@@ -21,6 +22,7 @@ import {
   refuseWithoutPrograms,
   warnOfUnreachableSockets,
 } from '../../daemon/start-checks.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { localBasesOf, removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
 import { DRAIN_TIMEOUT_MS } from '../../services/nodes/drain.ts';
 import { CLIENTS_WITHIN_MS } from '../../services/nodes/status.ts';
@@ -45,6 +47,7 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => resolve(name));
   });
   becomeDaemonProcess(log);
+  warnOfSlowCipher(config, log);
   const node = new Components(config, await pinNodeDirectory(config, { log }), log, options.keepLevel);
   try {
     await start(node, options);
@@ -159,4 +162,10 @@ async function stop(node: Components): Promise<void> {
   node.front.close();
   await node.http.close();
   await node.links.stop();
+}
+
+function warnOfSlowCipher({ store }: NodeConfig, log: Log): void {
+  const reason = keyFileOf(store) === undefined ? null : installedCipher().fallbackReason;
+  if (reason !== null)
+    log.warn({ reason }, 'encryption is slow without the native cipher; `npm run build:cipher` builds it');
 }

@@ -6,7 +6,8 @@
 import { currentContext, type LocateContext } from '../../api/client/locate.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
-import { error, remedyOf, sentence, unchecked } from './findings.ts';
+import { checkCipher } from './cipher-check.ts';
+import { AS_NODE_USER, error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGaneti } from './ganeti-checks.ts';
 import { watchGcCycle } from './gc-checks.ts';
 import { presentHealth, type ReportedNodes } from './health-findings.ts';
@@ -16,11 +17,11 @@ import { findHostNodes, type HostNode } from './host-nodes.ts';
 import { checkKeystone } from './keystone-check.ts';
 import { checkClockSkew, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
 import { checkNbdPort } from './nbd-checks.ts';
-import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
+import { type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { checkOpenStack } from './openstack-checks.ts';
 import { checkProxmox } from './proxmox-checks.ts';
 import { type Remedies, remediesFor } from './remedies.ts';
-import { checkBackupTargets, checkGroups } from './schedule-checks.ts';
+import { checkBackupTargets, checkGroups, checkPlainTargets } from './schedule-checks.ts';
 import { checkSignOn } from './sign-on-checks.ts';
 import { checkStore } from './store-checks.ts';
 import { checkUnits } from './unit-checks.ts';
@@ -114,6 +115,7 @@ async function checkNodes(
   const unreported = (code: string) => configs.filter(({ name }) => !reports(nodes, code, name));
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
+    ...configs.map((config) => checkCipher(config, remedies)),
     ...ports.map(({ findings }) => findings),
     checkCluster(nodes, reported, remedies, environment),
     checkSchedules(nodes, environment.version),
@@ -135,13 +137,15 @@ async function checkSchedules(nodes: readonly ContactedNode[], version: string):
   const usable = nodes.flatMap(({ name, contact }) => {
     if (contact instanceof ArchipelagoError || !contact.view.quorum) return [];
     const isOutdated = nodesOfOtherVersions(contact.view, [name!], version).length > 0;
-    return isOutdated ? [] : { name: name!, request: contact.request };
+    return isOutdated ? [] : { name: name!, request: contact.request, store: contact.view.store };
   });
+  const encrypted = usable.filter(({ store }) => store.encrypted);
   const groups = await Promise.all([
     ...usable.map(({ name, request }) =>
       attempt('schedules', `The backup targets of node ${name}`, () => checkBackupTargets(name, request)),
     ),
     ...usable.slice(0, 1).map(({ request }) => attempt('schedules', 'Volume groups', () => checkGroups(request))),
+    ...encrypted.slice(0, 1).map(({ request }) => attempt('schedules', 'Backup keys', () => checkPlainTargets(request))),
   ]);
   return groups.flat();
 }
