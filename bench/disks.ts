@@ -37,13 +37,14 @@ import { mkdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startCephStore, startFixture } from './disks/fixture.ts';
-import { LOADS, type NamedLoad, PEERS, type PeerName, SPACE_LOADS } from './disks/loads.ts';
+import { findLoads, LOADS, type NamedLoad, PEERS, type PeerName, SPACE_LOADS } from './disks/loads.ts';
 import { type Comparison, compare } from './disks/measure.ts';
 import { enableProfiling } from './disks/profile.ts';
 import { printProgress, printTables, toResults } from './disks/report.ts';
 import { compareSpace } from './disks/space.ts';
 import { measureThinClones } from './disks/thin.ts';
 import type { BenchResult } from './main.ts';
+import { parsePositive } from './support/arguments.ts';
 import { note } from './support/figures.ts';
 import { interruptible, type Undoing, withScope } from './support/interruptible.ts';
 
@@ -67,7 +68,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     note(`\nPeers: ${Object.keys(PEERS).join(', ')}`);
     return [];
   }
-  const picked = values.only?.split(',').flatMap(findLoads) ?? ALL_LOADS;
+  const picked = values.only?.split(',').flatMap((pick) => findLoads(ALL_LOADS, pick)) ?? ALL_LOADS;
   const isPicked = (load: NamedLoad) => picked.includes(load);
   const options = {
     seconds: parsePositive('seconds', values.seconds),
@@ -127,18 +128,7 @@ async function attempt(name: string, signal: AbortSignal, body: (undoing: Undoin
   }
 }
 
-function findLoads(pick: string): NamedLoad[] {
-  const loads = ALL_LOADS.filter(({ name }) => name === pick || name.startsWith(`${pick}/`));
-  if (loads.length === 0) throw new Error(`no load '${pick}'; --list names the loads`);
-  return loads;
-}
-
 function parsePeer(name: string): PeerName {
   if (!Object.hasOwn(PEERS, name)) throw new Error(`no peer '${name}'; --list names the peers`);
   return name as PeerName;
-}
-
-function parsePositive(option: string, text: string): number {
-  if (!(Number(text) > 0)) throw new Error(`--${option} must be a positive number, not '${text}'`);
-  return Number(text);
 }

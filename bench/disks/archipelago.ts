@@ -18,6 +18,7 @@ const OWNER = 'n1';
 const FORWARDER = 'n2';
 
 export interface Archipelago {
+  readonly cluster: Cluster;
   readonly owner: Access;
   readonly forwarded: Access;
   collectGarbage(): Promise<void>;
@@ -37,6 +38,7 @@ export async function startArchipelago(
   { atEnd, signal }: Undoing,
   checkout: string | null,
   ceph: CephStore | null,
+  upArguments: readonly string[] = [],
 ): Promise<Archipelago> {
   // `up` cannot be interrupted. A signal from the cleanup of the previous fixture needs an event loop iteration.
   await sleep(1, undefined, { signal });
@@ -44,6 +46,7 @@ export async function startArchipelago(
   if (checkout !== null) cluster.launcher = join(checkout, 'bin/archipelago.js');
   const place = ceph?.diskCache;
   await cluster.up(
+    ...upArguments,
     ...(ceph === null ? [] : ['--store', 'rados', '--ceph-conf', ceph.confFile]),
     ...(place === undefined ? [] : ['--disk-cache', place.directory, '--disk-cache-size', `${DISK_CACHE_BYTES}`]),
   );
@@ -90,6 +93,7 @@ function accessCluster(cluster: Cluster, directory: string | null): Archipelago 
     pids: () => [node, ...others].map((each) => cluster.dataPid(each) as number),
   });
   return {
+    cluster,
     owner: at(OWNER),
     forwarded: {
       ...at(FORWARDER, OWNER),

@@ -33,6 +33,8 @@ export interface Fixture {
   readonly databases: Databases;
   readonly withLatency: OsdLatency['during'];
   count(): Promise<StoreCounts>;
+  /** Starts another cluster like `ours`. Null selects this checkout. */
+  startCluster(checkout: string | null, upArguments: readonly string[]): Promise<Archipelago>;
 }
 
 interface Store extends Pick<Fixture, 'peers' | 'count'> {
@@ -44,10 +46,10 @@ export async function startFixture(undoing: Undoing, kind: FixtureKind, options:
   const { ceph, latency, peers, count }: Store =
     kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind !== 'ceph');
   const { against } = options;
-  const startCached = async (checkout: string | null) => {
+  const startCached = async (checkout: string | null, upArguments: readonly string[] = []) => {
     await buildReadHelper(checkout ?? join(import.meta.dirname, '../..'));
     const diskCache = await createCachePlace(undoing, kind);
-    return startArchipelago(undoing, checkout, ceph && { ...ceph, ...(diskCache && { diskCache }) });
+    return startArchipelago(undoing, checkout, ceph && { ...ceph, ...(diskCache && { diskCache }) }, upArguments);
   };
   const ours = await startCached(null);
   return {
@@ -60,6 +62,7 @@ export async function startFixture(undoing: Undoing, kind: FixtureKind, options:
     databases: new Databases(undoing),
     withLatency: latency?.during ?? (() => Promise.reject(new Error(`the fixture '${kind}' cannot add latency`))),
     count,
+    startCluster: startCached,
   };
 }
 

@@ -113,9 +113,13 @@ export interface SpaceLoad extends NamedLoad, Aging {
 
 export const AGING: Aging = { sizeBytes: 128 * MIB, snapshots: 30, keptSnapshots: 30, writesPerSnapshot: 64 };
 
-const io = (pattern: string, size: string, depth: number) => [`--rw=${pattern}`, `--bs=${size}`, `--iodepth=${depth}`];
-const FINAL_FLUSH = '--end_fsync=1';
-const EACH_FLUSHED = '--fsync=1';
+export const io = (pattern: string, size: string, depth: number) => [
+  `--rw=${pattern}`,
+  `--bs=${size}`,
+  `--iodepth=${depth}`,
+];
+export const FINAL_FLUSH = '--end_fsync=1';
+export const EACH_FLUSHED = '--fsync=1';
 const FIRST_WRITES = [...io('randwrite', '4k', 16), '--number_ios=1024', FINAL_FLUSH];
 
 const FILE = {
@@ -460,3 +464,10 @@ export const SPACE_LOADS = (['file', 'ceph'] as const).flatMap((store) =>
     (each): SpaceLoad => ({ ...AGING, store, state: 'written', ...each, name: `space/${store}/${each.name}` }),
   ),
 );
+
+/** `pick` names a load or a group. */
+export function findLoads<Found extends NamedLoad>(all: readonly Found[], pick: string): Found[] {
+  const loads = all.filter(({ name }) => name === pick || name.startsWith(`${pick}/`));
+  if (loads.length === 0) throw new Error(`no load '${pick}'; the loads are ${all.map(({ name }) => name).join(', ')}`);
+  return loads;
+}

@@ -13,9 +13,9 @@ export interface Pair {
 }
 
 /** Returns the pair with the median ratio. */
-export function middlePair(pairs: readonly Pair[]): Pair {
+export function middlePair<Each extends Pair>(pairs: readonly Each[]): Each {
   const sorted = [...pairs].sort((a, b) => a.ours / a.peer - b.ours / b.peer);
-  return sorted[sorted.length >> 1] as Pair;
+  return sorted[sorted.length >> 1] as Each;
 }
 
 /** A target: an upper or lower limit for the figure itself, or for its ratio to the peer's. */

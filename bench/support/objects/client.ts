@@ -54,16 +54,23 @@ export class ObjectClient {
     return answer;
   }
 
+  /** Like a GET with `ask`, but discards the body, whose assembly would cost more than a server's work. */
+  async download(path: string): Promise<void> {
+    const { status } = await this.send('GET', `${this.storage}/${path}`, { 'x-auth-token': this.token }, null, false);
+    if (status >= 300) throw new Error(`GET ${path} was answered with ${status}`);
+  }
+
   private send(
     method: string,
     url: string,
     headers: Record<string, string>,
     body: Uint8Array | null = null,
+    keepsBody = true,
   ): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const sent = request(url, { method, headers, agent: this.agent }, (response) => {
         const pieces: Buffer[] = [];
-        response.on('data', (piece: Buffer) => pieces.push(piece));
+        response.on('data', (piece: Buffer) => keepsBody && pieces.push(piece));
         response.on('error', reject);
         response.on('end', () =>
           resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(pieces) }),
