@@ -28,6 +28,7 @@ import { scheduleOperations } from './schedules.ts';
 import { scrubOperations } from './scrub.ts';
 import { standbyOperations } from './standby.ts';
 import { standbyCleanupOperations } from './standby-cleanup.ts';
+import { storeKeyOperations } from './store-keys.ts';
 import { tokenOperations } from './tokens.ts';
 import { accessOperations } from './volumes/access.ts';
 import { groupSnapshotOperations } from './volumes/group-snapshots.ts';
@@ -74,6 +75,7 @@ export const OPERATIONS = {
   ...scheduleOperations,
   ...scrubOperations,
   ...cacheOperations,
+  ...storeKeyOperations,
   ...standbyOperations,
   ...standbyCleanupOperations,
   ...clusterOperations,

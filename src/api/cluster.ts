@@ -61,6 +61,7 @@ const clusterView = (z: Zod) =>
       location: z.string(),
       usedBytes: z.number(),
       availableBytes: z.number().nullable(),
+      encrypted: z.literal(true).exactOptional().describe('absent for a plain store'),
       unknown: z
         .literal(true)
         .exactOptional()
@@ -138,7 +139,12 @@ export const clusterOperations = {
     route: 'GET /v1/node',
     summary: 'Show the name and the cluster id of the responding node',
     role: 'reader',
-    response: (z) => z.object({ name: z.string(), clusterId: z.string() }),
+    response: (z) =>
+      z.object({
+        name: z.string(),
+        clusterId: z.string(),
+        storeEncrypted: z.literal(true).exactOptional().describe('absent for a plain store'),
+      }),
   },
   listHosts: {
     route: 'GET /v1/hosts',

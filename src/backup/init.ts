@@ -6,7 +6,7 @@ import { plural } from '../base/index.ts';
 import { readKeyFile, weakKeyWarnings } from '../crypto/key-file.ts';
 import type { TargetContext } from './context.ts';
 import { noncurrentVersionWarnings } from './noncurrent-versions.ts';
-import { ownStoreWarnings } from './own-store.ts';
+import { targetWarnings } from './target-warnings.ts';
 
 /** Needs no cluster, but warns of a target in the store of `client`. */
 export async function initTarget({
@@ -17,7 +17,7 @@ export async function initTarget({
   const created = identity.id === null;
   const repaired = created ? [] : await identity.repair();
   const id = await identity.initialize();
-  const warnings = client ? await ownStoreWarnings({ target, client }) : [];
+  const warnings = client ? await targetWarnings({ target, client }) : [];
   warnings.push(...identity.defects, ...identity.keyWarnings, ...(await noncurrentVersionWarnings(target)));
   return { id, encrypted: identity.isEncrypted, created, repaired, warnings };
 }

@@ -213,6 +213,8 @@ export const FEATURES = {
   projectAccounts: 7,
   /** The registry and the store forget removed nodes that never voted, and a filter of a fixed size refuses them. */
   forgottenNodes: 7,
+  /** A new cluster can have an encrypted store, whose keys `store-key` replaces. */
+  storeKeys: 7,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

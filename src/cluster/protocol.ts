@@ -66,6 +66,7 @@ import type { Standing } from './joining.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource, RegistryBackupPart } from './recovery-messages.ts';
 import type { LeaderRecord } from './status-records/leader-record.ts';
 import type { StatusRecord } from './status-records/status-record.ts';
+import { LOCAL_STORE_KEY_METHODS, STORE_KEY_METHODS } from './store-key-methods.ts';
 
 export interface StartData {
   readonly config: NodeConfig;
@@ -353,6 +354,7 @@ const PROCESS_METHODS = {
 export const FORWARDED_METHODS = {
   ...VOLUME_METHODS,
   // For the store:
+  ...STORE_KEY_METHODS,
   sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: FEATURES.seals }),
   storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
   /** Changes the files in the store's directory that the caller has read with `startMountProbe`. */
@@ -474,6 +476,7 @@ export const DATA_PROCESS = {
     load: LOAD_METHODS.load,
     loadHistory: LOAD_METHODS.loadHistory,
     ...STORE_METHODS,
+    ...LOCAL_STORE_KEY_METHODS,
     ...PROCESS_METHODS,
   },
 };

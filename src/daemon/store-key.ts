@@ -26,7 +26,11 @@ export async function readNodeKeyFile(file: string): Promise<Buffer> {
   } catch (error) {
     const { code, message, hint } = ArchipelagoError.from(error, `reading the key file '${file}'`);
     const remedy = hint ?? "the store cannot be opened without its key: provide the file, readable by the node's user";
-    throw new ArchipelagoError(code, message, { cause: error, hint: remedy });
+    // This code stops a node, because a restarted process would fail in the same way.
+    throw new ArchipelagoError(code === 'invalid-argument' ? 'not-found' : code, message, {
+      cause: error,
+      hint: remedy,
+    });
   }
 }
 

@@ -21,6 +21,7 @@ export type CheckName =
   | 'workers'
   | 'certificates'
   | 'store'
+  | 'store-key'
   | 'ceph'
   | 'keyring'
   | 'sockets'

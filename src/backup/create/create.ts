@@ -9,9 +9,9 @@ import type { ClusterContext } from '../context.ts';
 import { beginInOrder } from '../history/rollback.ts';
 import { prepareForBackup } from '../identity.ts';
 import { viewOf } from '../manifest.ts';
-import { ownStoreWarnings } from '../own-store.ts';
 import { inSession } from '../session.ts';
 import { damageFields, damageWarnings } from '../source-damage.ts';
+import { targetWarnings } from '../target-warnings.ts';
 import { targetKeyOf } from './bases.ts';
 import { BaseSnapshot } from './layers/base-snapshot.ts';
 import { SnapshotPages } from './layers/snapshot-pages.ts';
@@ -81,7 +81,7 @@ async function attemptBackup(session: Session, request: BackupRequest, outer: Cl
   const { full, chunkSize, run, part, schedule = null } = request;
   return inSession(session, outer, async (context) => {
     const { id, snapshot } = session.value;
-    const warnings = request.targetKey === undefined ? await ownStoreWarnings(outer) : [];
+    const warnings = request.targetKey === undefined ? await targetWarnings(outer) : [];
     // The job of a node has only its result for the warnings of the target.
     const { defects, keyWarnings } = outer.target.identity;
     if (outer.onWarning === undefined) warnings.push(...defects, ...keyWarnings);

@@ -9,10 +9,10 @@ import { targetKeyOf } from '../create/bases.ts';
 import { PARALLEL_VOLUMES } from '../create/batch.ts';
 import { type BackupRequest, createBackup } from '../create/create.ts';
 import { prepareForBackup } from '../identity.ts';
-import { ownStoreWarnings } from '../own-store.ts';
 import { stepsOf } from '../steps.ts';
 import { notATarget } from '../target/errors.ts';
 import { randomId } from '../target/format.ts';
+import { targetWarnings } from '../target-warnings.ts';
 import { type CatalogStep, driveRun, type GroupOutcome, pendingGroup, type RunExecutor } from './driver.ts';
 import { omissionAtLevel, omissionsOfBackup } from './omissions.ts';
 import { beginRun, finishRun, nameFailures } from './run.ts';
@@ -25,7 +25,7 @@ export async function createSiteBackup(request: SiteBackupRequest, context: Clus
   const { level } = await client.request('clusterStatus', {}, { signal });
   requireFeature(level, 'backups', 'a backup');
   await prepareForBackup(context, 'all');
-  const ofTarget = await ownStoreWarnings(context);
+  const ofTarget = await targetWarnings(context);
   const run = supports(level, 'siteBackups') ? randomId() : undefined;
   const executor = new LocalExecutor({ full, chunkSize, run, targetKey: await targetKeyOf(target) }, parallel, context);
   if (run === undefined)

@@ -23,6 +23,7 @@ export const RELAYED_METHODS = [
   'settle',
   'stats',
   'status',
+  'usedKeySlots',
   'volumeLoad',
 ] as const;
 export type RelayedMethod = (typeof RELAYED_METHODS)[number];

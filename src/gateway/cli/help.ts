@@ -8,7 +8,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     'Store and protect volumes:': ['volume', 'backup', 'schedule', 'standby', 'trash'],
     'Store and share objects:': ['account', 'objects', 'sync', 'share', 'key', 'member', 'login', 'logout'],
     'Monitor:': ['status', 'health', 'doctor', 'top', 'events', 'job'],
-    'Maintain the cluster:': ['cluster', 'node', 'gc', 'scrub', 'cache'],
+    'Maintain the cluster:': ['cluster', 'node', 'gc', 'scrub', 'cache', 'store-key'],
     'Control access:': ['token', 'whoami', 'access'],
     'Connect platforms:': ['ganeti', 'csi', 'kubernetes', 'openstack'],
   },

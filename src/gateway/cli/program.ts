@@ -38,6 +38,7 @@ import { warnOfRepeatedOptions } from './options/repeated-options.ts';
 import { addScheduleCommands } from './schedules/schedule.ts';
 import { addHashCommand, addScrubCommands } from './scrub.ts';
 import { addStandbyCommands } from './standby/commands.ts';
+import { addStoreKeyCommands } from './store-keys.ts';
 import { addTopCommand } from './top/top.ts';
 import { addTransferCommands } from './transfer/commands.ts';
 import { forCommandLine, usageError } from './usage-errors.ts';
@@ -133,6 +134,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addGcCommands(program, session);
   addScrubCommands(program, session);
   addCacheCommands(program, session);
+  addStoreKeyCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addTokenCommands(program, session);
   addAccessCommands(program, session);

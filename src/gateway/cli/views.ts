@@ -182,7 +182,7 @@ export function clusterReport(view: AssessedCluster, listed = view.nodes): strin
     ['leader', leader === null || !quorum ? 'none' : `${leader}, term ${term}`],
     ['volumes', `${volumes - snapshots}${snapshots > 0 ? ` (and ${plural(snapshots, 'snapshot')})` : ''}`],
     ...(view.trash ? [['trash', trashText(view.trash)] as const] : []),
-    ['store', `${store.kind} ${store.location}`.trimEnd()],
+    ['store', `${store.kind} ${store.location}`.trimEnd() + (store.encrypted ? ', encrypted' : '')],
     [
       '',
       store.unknown ? 'its used and available space are unknown' : `${formatSize(store.usedBytes)} used${available}`,

@@ -24,6 +24,7 @@ import { scrubHandlers } from '../../services/scrub/handlers.ts';
 import { snapshotDamage } from '../../services/scrub/snapshot-damage.ts';
 import { siteHandlers } from '../../services/site/handlers.ts';
 import { standbyHandlers } from '../../services/standby/handlers.ts';
+import { storeKeyHandlers } from '../../services/store-keys/handlers.ts';
 import { accessHandlers } from '../../services/tokens/access.ts';
 import { auditHandlers } from '../../services/tokens/audit.ts';
 import { tokenHandlers } from '../../services/tokens/handlers.ts';
@@ -81,6 +82,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...scheduleHandlers(cluster, options),
     ...standbyHandlers(cluster, options),
     ...cacheHandlers(cluster),
+    ...storeKeyHandlers(cluster, options.request),
     ...scrubHandlers(cluster, options.config, options.runJob),
     ...clusterHandlers(cluster, options),
     ...healthHandlers(cluster, options.health),

@@ -59,6 +59,7 @@ export interface DataServicesOptions
 }
 
 export interface DataServices {
+  readonly config: NodeConfig;
   readonly store: NodeStore;
   readonly lease: NodeLease;
   readonly volumes: Volumes;
@@ -123,6 +124,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const routes = new IndexRoutes({ config, index, registry, linkTo, links, supports, clock });
   const countGarbageEvents = () => garbageEvents + index.garbageEvents;
   return {
+    config,
     store,
     lease,
     volumes,

@@ -3,11 +3,11 @@ import { AdminClient } from '../../api/client/client.ts';
 import type { ClusterContext } from '../../backup/context.ts';
 import { prepareForBackup } from '../../backup/identity.ts';
 import { noncurrentVersionWarnings } from '../../backup/noncurrent-versions.ts';
-import { ownStoreWarnings } from '../../backup/own-store.ts';
 import { hasCode } from '../../backup/target/errors.ts';
 import { INCOMPLETE, randomId } from '../../backup/target/format.ts';
 import { type Target, withTarget } from '../../backup/target/target.ts';
 import type { TransportOptions } from '../../backup/target/transport.ts';
+import { targetWarnings } from '../../backup/target-warnings.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { parseKey } from '../../crypto/key-file.ts';
 import { Keyring } from './keyring.ts';
@@ -67,7 +67,7 @@ export async function prepareNodeTarget(
   if (master !== null) await new Keyring(call.node.keysDirectory).add(master);
   const warnings =
     call.target.id === undefined
-      ? [...(await ownStoreWarnings(context)), ...(await noncurrentVersionWarnings(target))]
+      ? [...(await targetWarnings(context)), ...(await noncurrentVersionWarnings(target))]
       : [];
   return { id, isEncrypted: target.isEncrypted, warnings: [...defects, ...keyWarnings, ...warnings, ...lackOfSpace] };
 }

@@ -4,6 +4,7 @@ import type { AdminHandlers } from '../../api/handlers.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Invitations } from '../../cluster/membership/invitations.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import { summarize } from '../volumes/summary.ts';
 import type { ClusterStatusOptions } from './cluster-status.ts';
@@ -22,7 +23,11 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
   const { config, raft, invitations, members, diagnostics } = options;
   return {
     clusterSummary: () => summarize(registry),
-    identity: async () => ({ name: cluster.node, clusterId: config.clusterId }),
+    identity: async () => ({
+      name: cluster.node,
+      clusterId: config.clusterId,
+      ...(keyFileOf(config.store) !== undefined && { storeEncrypted: true }),
+    }),
     diagnostics: () => diagnostics.view(),
     async backup() {
       await cluster.barrier();

@@ -10,6 +10,7 @@ import type { NodeStatus } from '../../cluster/protocol.ts';
 import { advertisedAddresses, advertisedNbdAddress } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { VERSION } from '../../daemon/version.ts';
 import type { RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
 import type { StoreSpaceMonitor } from '../metrics/store-space.ts';
@@ -83,6 +84,7 @@ export class StatusReporter {
     const { behindMs } = this.options.registryBackup;
     return {
       ...(known ?? { kind, location: '', usedBytes: 0, availableBytes: null }),
+      ...(keyFileOf(this.options.config.store) !== undefined && { encrypted: true }),
       ...(this.options.admission.isStoreUnresponsive && { silent: true }),
       ...(behindMs !== null && { copyBehindMs: behindMs }),
     };

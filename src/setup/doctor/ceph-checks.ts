@@ -14,14 +14,18 @@ const ADVISED_MESSAGE_CAP = 4096;
 export type RadosLocation = ReturnType<typeof radosLocation>;
 
 /** `owner` is the node's user, which must keep its access. */
+/** Returns the command after which only the node's user, and the file's owner, can read a file. */
+export function restrictTo(owner: { uid: number; gid: number }, file: string, stat: { uid: number }): string {
+  return owner.uid === 0 || owner.uid === stat.uid ? `chmod 0600 ${quoted(file)}` : shareWith(owner.gid, file);
+}
+
 export function checkKeyringMode(
   file: string,
   stat: { mode: number; uid: number },
   owner: { uid: number; gid: number },
 ): Finding[] {
   if ((stat.mode & 0o006) === 0) return [];
-  const restrict =
-    owner.uid === 0 || owner.uid === stat.uid ? `chmod 0600 ${quoted(file)}` : shareWith(owner.gid, file);
+  const restrict = restrictTo(owner, file, stat);
   return [
     warning(
       'keyring',

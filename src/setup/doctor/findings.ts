@@ -2,7 +2,7 @@
 import type { CheckName, Finding } from '../../api/host/doctor.ts';
 import type { ArchipelagoError } from '../../base/index.ts';
 
-const MAX_NAMES = 10;
+export const AS_NODE_USER = "Run this command as root or as the node's user.";
 
 const ofSeverity =
   (severity: Finding['severity']) =>
@@ -36,11 +36,6 @@ export function splitMessage(message: string): [finding: string, consequence: st
 
 export function remedyOf(cause: ArchipelagoError, otherwise: string): string {
   return cause.hint === null ? otherwise : sentence(cause.hint);
-}
-
-export function shortList(names: readonly string[]): string {
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
-  return names.slice(0, MAX_NAMES).join(', ') + more;
 }
 
 export function octal(mode: number): string {

@@ -4,12 +4,12 @@ import { dirname, join } from 'node:path';
 import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
 import { listInPages } from '../../api/client/pages.ts';
 import type { Finding } from '../../api/host/doctor.ts';
-import { ArchipelagoError, type Clock, GANETI_LABEL, isSystemError, pathExists } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, GANETI_LABEL, isSystemError, pathExists, shortList } from '../../base/index.ts';
 import { loadConfig } from '../../daemon/config.ts';
 import { ALIAS_MARKER, NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import { findProviders, GANETI_PATHS, inspectProvider, readSettings } from '../../integrations/ganeti/install.ts';
 import { quoted } from '../../terminal/text.ts';
-import { error, note, sentence, shortList, warning } from './findings.ts';
+import { error, note, sentence, warning } from './findings.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
 const INTERPRETER = '/usr/bin/python3';

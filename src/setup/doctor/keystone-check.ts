@@ -3,8 +3,7 @@ import type { Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, type Clock, isSystemError } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { KeystoneClient } from '../../services/keystone/client.ts';
-import { error, unchecked, warning } from './findings.ts';
-import { AS_NODE_USER } from './node-checks.ts';
+import { AS_NODE_USER, error, unchecked, warning } from './findings.ts';
 
 const LOCKED_OUT = 'Requests with a Keystone token get 503.';
 const REMEDY = 'Check Keystone, and `[objects.keystone]` in node.toml.';

@@ -4,8 +4,7 @@ import type { Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, isLoopback } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { checkMutualTls } from '../../sockets/certificates.ts';
-import { error, note, remedyOf, sentence, unchecked, warning } from './findings.ts';
-import { AS_NODE_USER } from './node-checks.ts';
+import { AS_NODE_USER, error, note, remedyOf, sentence, unchecked, warning } from './findings.ts';
 
 const EXPIRY_WARNING_MS = 14 * 86_400_000;
 

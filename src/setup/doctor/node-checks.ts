@@ -6,7 +6,7 @@ import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, type Clock, isSystemError } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { error, remedyOf, sentence, unchecked, warning } from './findings.ts';
+import { AS_NODE_USER, error, remedyOf, sentence, unchecked, warning } from './findings.ts';
 import { type HostNode, nodeAt } from './host-nodes.ts';
 import type { Remedies } from './remedies.ts';
 import { checkSockets } from './socket-checks.ts';
@@ -14,7 +14,6 @@ import { checkSockets } from './socket-checks.ts';
 const RESPONSE_TIMEOUT_MS = 10_000;
 /** Before 0.5.0, the status shows a node as down if it responds a second late, as it may on a loaded host. */
 const STATUS_ATTEMPTS = 3;
-export const AS_NODE_USER = "Run this command as root or as the node's user.";
 
 export interface Contact {
   readonly request: AdminRequest;

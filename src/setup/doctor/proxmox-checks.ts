@@ -13,11 +13,12 @@ import {
   isSystemError,
   pathExists,
   serviceNodes,
+  shortList,
   supports,
   UNIT_DIRECTORY,
   withTimeout,
 } from '../../base/index.ts';
-import { error, note, sentence, shortList, unchecked, warning } from './findings.ts';
+import { error, note, sentence, unchecked, warning } from './findings.ts';
 import { isScannedByLvm, parseGuest, parseStorages, RECONNECTING_MACHINE, type Storage } from './proxmox-config.ts';
 
 const CHECK = 'proxmox';

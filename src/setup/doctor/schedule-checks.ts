@@ -2,7 +2,7 @@
 import type { AdminRequest } from '../../api/client/client.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import { remedyOf, sentence, warning } from './findings.ts';
+import { note, remedyOf, sentence, warning } from './findings.ts';
 
 /** Outlasts the 35 s after which a node reports its unfinished checks. */
 const TARGETS_TIMEOUT_MS = 40_000;
@@ -28,4 +28,18 @@ export async function checkGroups(request: AdminRequest): Promise<Finding[]> {
     findings.push(...warnings.map((text) => warning('schedules', finding, sentence(text), remedy)));
   }
   return findings;
+}
+
+/** For a cluster with an encrypted store. */
+export async function checkPlainTargets(request: AdminRequest): Promise<Finding[]> {
+  const schedules = await request('listSchedules');
+  return schedules.flatMap(({ name, target, encrypted }) => {
+    if (target === null || encrypted) return [];
+    return note(
+      'schedules',
+      `Schedule ${name} writes to the plain target ${target}, although the store is encrypted.`,
+      'Readers of the target see all data that it backs up.',
+      `Run \`archipelago schedule update ${name} --to NEW_TARGET --key-file FILE\`, and erase the old target.`,
+    );
+  });
 }

@@ -3,8 +3,7 @@ import type { Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, type Clock, isSystemError } from '../../base/index.ts';
 import { filesUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { error, unchecked, warning } from './findings.ts';
-import { AS_NODE_USER } from './node-checks.ts';
+import { AS_NODE_USER, error, unchecked, warning } from './findings.ts';
 
 const LOCKED_OUT = 'Users without a key cannot sign in.';
 const REMEDY = 'Correct `[files.oidc]` in node.toml, or the client at the provider.';

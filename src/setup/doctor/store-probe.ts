@@ -11,6 +11,7 @@ import { systemClock } from '../../daemon/clock.ts';
 import { jobServer } from '../../daemon/job/serve.ts';
 import { nfsMountOf } from '../../daemon/nfs-mount.ts';
 import { radosLocation } from '../../daemon/open-store.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { becomeUser, isRoot } from '../../daemon/users.ts';
 import { quoted } from '../../terminal/text.ts';
 import {
@@ -22,9 +23,10 @@ import {
   shareWith,
 } from './ceph-checks.ts';
 import { checkChecksums } from './checksum-check.ts';
-import { error, note, remedyOf, sentence, unchecked } from './findings.ts';
+import { AS_NODE_USER, error, note, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
 import { type ProbeRequest, STORE_PROBE_JOB } from './store-checks.ts';
+import { checkKey } from './store-key-checks.ts';
 
 type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
 
@@ -50,14 +52,7 @@ export const serveStoreProbe = jobServer(STORE_PROBE_JOB, async (request, { noti
     if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), probe);
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, 'checking the store');
-    report(
-      unchecked(
-        store.kind === 'rados' ? 'ceph' : 'store',
-        'The store',
-        sentence(message),
-        "Run this command as root or as the node's user.",
-      ),
-    );
+    report(unchecked(store.kind === 'rados' ? 'ceph' : 'store', 'The store', sentence(message), AS_NODE_USER));
   }
 });
 
@@ -79,8 +74,10 @@ function hasAccess(path: string, mode: number, uid: number): boolean {
 async function probeDirectory(
   { directory, sharedDirectory }: FileStore,
   mountStatistics: FileHandle | null,
-  { config: { clusterId }, owner: { uid }, nodeCount, waitingFor, report, reportUnusable }: Probe,
+  probe: Probe,
 ): Promise<void> {
+  const { nodeCount, waitingFor, report, reportUnusable } = probe;
+  const [{ clusterId }, { uid }] = [probe.config, probe.owner];
   waitingFor(`the store in ${directory}`);
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
     const remedy =
@@ -94,6 +91,7 @@ async function probeDirectory(
     const cause = thrown as ArchipelagoError;
     return reportUnusable(sentence(cause.message), remedyOf(cause, 'Check its disk or mount.'));
   }
+  await probeKey(probe);
   report(...(await checkChecksums(directory)));
   const nfs = await nfsMountOf(directory);
   if (nfs !== null) report(...checkNfsOptions(nfs, sharedDirectory));
@@ -110,6 +108,17 @@ async function probeDirectory(
   );
 }
 
+async function probeKey(probe: Probe): Promise<void> {
+  const file = keyFileOf(probe.config.store);
+  try {
+    if (file !== undefined) hasAccess(file, constants.R_OK, probe.owner.uid);
+  } catch (cause) {
+    const { message } = ArchipelagoError.from(cause, `reading ${file}`);
+    return probe.report(unchecked('store-key', 'The key of the store', sentence(message), AS_NODE_USER));
+  }
+  probe.report(...(await checkKey(probe)));
+}
+
 async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {
   const { config, waitingFor, report } = probe;
   waitingFor("Ceph's monitors");
@@ -123,6 +132,7 @@ async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {
     if (osds > 1) report(...checkMessageCap(await ceph.clientMessageCap()));
     waitingFor("Ceph's OSDs");
     await ceph.checkAccess();
+    await probeKey(probe);
   } catch (cause) {
     report(...cephFailure(ArchipelagoError.from(cause, 'checking Ceph'), location, config.file));
   }

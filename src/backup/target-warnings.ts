@@ -1,4 +1,4 @@
-/** Detects a target that would be lost together with the store that it protects. */
+/** Detects a target that protects less than it seems to: one inside the store, or a plain one of an encrypted store. */
 import { stat } from 'node:fs/promises';
 import { dirname, isAbsolute } from 'node:path';
 import { s3HostIdOf } from '../api/s3-host-id.ts';
@@ -6,16 +6,31 @@ import type { ClusterContext } from './context.ts';
 
 const REQUEST = { timeoutMs: 5000 };
 
-/** Returns at most one warning. The target must have been initialized through this context. */
-export async function ownStoreWarnings(context: Pick<ClusterContext, 'target' | 'client'>): Promise<string[]> {
+type Context = Pick<ClusterContext, 'target' | 'client'>;
+
+/** The target must have been initialized through this context. */
+export async function targetWarnings(context: Context): Promise<string[]> {
   // A warning is not worth a failed backup.
-  const place = await placeInStore(context).catch(() => null);
+  const checks = await Promise.allSettled([ownStoreWarnings(context), plainTargetWarnings(context)]);
+  return checks.flatMap((check) => (check.status === 'fulfilled' ? check.value : []));
+}
+
+async function plainTargetWarnings({ target, client }: Context): Promise<string[]> {
+  if (target.isEncrypted || !(await client.request('identity', {}, REQUEST)).storeEncrypted) return [];
+  return [
+    `the store is encrypted, but the target ${target.name} is not, so its readers see all data; ` +
+      'create a new one with `archipelago backup init --key-file`',
+  ];
+}
+
+async function ownStoreWarnings(context: Context): Promise<string[]> {
+  const place = await placeInStore(context);
   if (place === null) return [];
   const name = await context.target.canonicalName();
   return [`the target ${name} is ${place} of this cluster, so the backups would be lost with its store`];
 }
 
-async function placeInStore({ target, client }: Pick<ClusterContext, 'target' | 'client'>): Promise<string | null> {
+async function placeInStore({ target, client }: Context): Promise<string | null> {
   const hostId = target.hostId?.();
   if (hostId !== undefined) {
     const { clusterId } = await client.request('identity', {}, REQUEST);
