@@ -8,7 +8,7 @@
  *     await cluster.start('n2');
  */
 import { spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from '../../src/api/client/locate.ts';
@@ -42,6 +42,8 @@ const RESPONSE_TIMEOUT_MS = 500;
 const STATUS_TIMEOUT_MS = 10_000;
 /** Allows for a busy machine. */
 const READY_TIMEOUT_MS = 60_000;
+
+const STORE_KEY = 'the key of every encrypted test cluster\n';
 
 export interface NodeEntry {
   readonly name: string;
@@ -128,6 +130,9 @@ export class Cluster {
   readonly directory: string;
   /** The program that starts nodes and runs CLI commands from now on. */
   launcher: string;
+  /** Whether `up` passes `keyFile`. Older versions and the memory store stay plain. */
+  isEncrypted = process.env['ARCHIPELAGO_TEST_ENCRYPTION'] === '1';
+  readonly keyFile: string;
   /** By node, a command prefix that executes the node's program. */
   readonly surroundings = new Map<string, readonly string[]>();
 
@@ -136,6 +141,7 @@ export class Cluster {
     this.launcher = launcher;
     this.home = home;
     this.directory = join(home, 'archipelago-data');
+    this.keyFile = join(home, 'store.key');
   }
 
   // ---- nodes ----
@@ -159,7 +165,15 @@ export class Cluster {
 
   /** Runs `archipelago up`, which starts the nodes that are not running. Resolves when the cluster is ready. */
   async up(...args: readonly string[]): Promise<void> {
-    await run(process.execPath, [this.launcher, 'up', '--data', this.directory, '--detach', '--json', ...args]);
+    const options = ['--detach', '--json', ...this.keyOptions(args), ...args];
+    await run(process.execPath, [this.launcher, 'up', '--data', this.directory, ...options]);
+  }
+
+  private keyOptions(args: readonly string[]): string[] {
+    if (this.launcher !== LAUNCHER || args.includes('memory') || args.includes('--key-file')) this.isEncrypted = false;
+    if (!this.isEncrypted) return [];
+    if (!existsSync(this.keyFile)) writeFileSync(this.keyFile, STORE_KEY, { mode: 0o600 });
+    return ['--key-file', this.keyFile];
   }
 
   /** Stops all nodes cleanly. */

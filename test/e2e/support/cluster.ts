@@ -22,6 +22,8 @@ export interface StartOptions {
   readonly nodes?: number;
   /** Defaults to ARCHIPELAGO_TEST_STORE, then `file`. A test that inspects or damages the store must set this. */
   readonly store?: 'file' | 'memory' | 'rados';
+  /** Defaults to ARCHIPELAGO_TEST_ENCRYPTION. */
+  readonly isEncrypted?: boolean;
   readonly prepare?: PrepareDirectory;
   /** The launcher of another version. */
   readonly launcher?: string;
@@ -41,6 +43,7 @@ export async function newCluster(prepare?: PrepareDirectory): Promise<Cluster> {
 export async function startCluster({ prepare, launcher, ...options }: StartOptions = {}): Promise<Cluster> {
   const cluster = await newCluster(prepare);
   if (launcher !== undefined) cluster.launcher = launcher;
+  cluster.isEncrypted = options.isEncrypted ?? cluster.isEncrypted;
   await cluster.up(...(await upArguments(options)));
   return cluster;
 }
@@ -53,6 +56,7 @@ export function shareCluster({ prepare, ...options }: StartOptions = {}): () => 
   const ending = new Ending();
   beforeAll(async () => {
     shared = await prepareCluster(ending.add, prepare);
+    shared.isEncrypted = options.isEncrypted ?? shared.isEncrypted;
     await shared.up(...(await upArguments(options)));
   }, UP_TIMEOUT_MS);
   afterEach(({ task }) => {
