@@ -21,6 +21,7 @@ packages=(
   exfatprogs exfat-fuse           # a file system that ignores case
   etcd-server etcd-client         # the peer of the raft benchmark
   python3-swiftclient rclone      # clients of object storage
+  python3-cryptography            # for the independent reader of encrypted stores
   tinyproxy-bin                   # an HTTP proxy; no service is started
   unzip                           # unpacks the gateway's ZIP downloads
   awscli python3-boto3 s3cmd restic # clients of S3

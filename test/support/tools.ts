@@ -36,6 +36,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'python3-libnbd': ['python3', '-c', 'import nbd'],
   'perl-json': ['perl', '-MJSON', '-e1'],
   'python3-boto3': ['/usr/bin/python3', '-c', 'import boto3'],
+  'python3-cryptography': ['/usr/bin/python3', '-c', 'import cryptography'],
   // Ganeti's disk classes, in either location.
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
