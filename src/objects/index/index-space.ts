@@ -10,6 +10,8 @@ import type { UploadGenerations } from './upload-generations.ts';
 
 /** The usual size of a full page. */
 const PAGE_BYTES = 32 << 10;
+/** Sealing makes a full page slightly longer, so it occupies one more block of the file system. */
+const SEALED_PAGE_BYTES = PAGE_BYTES + (4 << 10);
 const LEAST_RESERVED_BYTES = 64 << 10;
 /** The delay before a checkpoint that ran out of space is retried. */
 const RETRY_MS = 5000;
@@ -23,7 +25,7 @@ const MAX_UNMEASURED_BYTES = 64 << 20;
 
 export interface IndexSpaceOptions {
   readonly table: OpenTable;
-  readonly store: Pick<BlockStore, 'uploads' | 'indexReserve'>;
+  readonly store: Pick<BlockStore, 'uploads' | 'indexReserve' | 'cipher'>;
   readonly generations: Pick<UploadGenerations, 'endUnreported'>;
   readonly requestCollection: () => Promise<unknown>;
   readonly clock: Clock;
@@ -132,7 +134,8 @@ export class IndexSpace {
     const { tree, recentBytes } = this.options.table;
     this.longestJournalBytes = Math.max(this.longestJournalBytes, recentBytes);
     if (tree.root !== this.counted.root) this.counted = { root: tree.root, leaves: await countLeaves(tree, tree.root) };
-    const neededBytes = Math.max(LEAST_RESERVED_BYTES, this.counted.leaves * PAGE_BYTES + this.longestJournalBytes);
+    const pageBytes = this.options.store.cipher === undefined ? PAGE_BYTES : SEALED_PAGE_BYTES;
+    const neededBytes = Math.max(LEAST_RESERVED_BYTES, this.counted.leaves * pageBytes + this.longestJournalBytes);
     if (neededBytes <= this.reservedBytes && neededBytes > this.reservedBytes / 2) return;
     const bytes = neededBytes * 1.125;
     await reserve.reserveForIndex(bytes);

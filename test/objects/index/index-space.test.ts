@@ -1,16 +1,18 @@
 /** The owner of the object index on a store whose free space the test sets. */
 import { expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
+import type { NodeStore } from '../../../src/blocker/index.ts';
 import { UploadGate } from '../../../src/blocker/upload-gate.ts';
 import { BlockIdAllocator } from '../../../src/objects/data/block-ids.ts';
+import { openEncryptedMemoryStore } from '../../support/encrypted-store.ts';
 import { CONTAINER, OwnerCluster } from '../owner-cluster.ts';
 import { settle, stateOf } from '../support.ts';
 
 const MIB = 2 ** 20;
 const LARGE = { 'x-object-meta-large': 'x'.repeat(250) };
 
-async function setUp(journalLimitBytes = Number.POSITIVE_INFINITY) {
-  const cluster = new OwnerCluster();
+async function setUp(journalLimitBytes = Number.POSITIVE_INFINITY, store?: NodeStore) {
+  const cluster = new OwnerCluster(store);
   const space = { spareBytes: 10 * MIB, reservedBytes: 0 };
   const uploads = new UploadGate({
     measure: async () => ({ usedBytes: 0, spareBytes: space.spareBytes }),
@@ -86,6 +88,18 @@ it('checkpoints a long journal early, requests garbage collection, and reserves 
   expect(log?.segments.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)).toBeLessThan(30_000);
   expect(commands).toContain('requestCollection');
   expect(space.reservedBytes).toBeGreaterThan(400 * 250);
+});
+
+it('reserves one more block of the file system for each sealed page', async () => {
+  const reserveOfNextOwner = async (store?: NodeStore) => {
+    const { cluster, space, node } = await setUp(undefined, store);
+    for (let number = 0; number < 400; number++) await node.put(`object ${number}`, { headers: LARGE });
+    await node.owner.release();
+    await cluster.start('b').stat('object 0');
+    await settle();
+    return space.reservedBytes;
+  };
+  expect((await reserveOfNextOwner(openEncryptedMemoryStore())) / (await reserveOfNextOwner())).toBe(36 / 32);
 });
 
 it('lets garbage collection run when the checkpoint finds no space, and completes it the next time', async () => {
