@@ -10,7 +10,12 @@ const INTERRUPTED = 130;
 const MAX_SEED = 2 ** 32;
 
 const { values, positionals } = parseArgs({
-  options: { minutes: { type: 'string' }, seed: { type: 'string' }, help: { type: 'boolean', default: false } },
+  options: {
+    minutes: { type: 'string' },
+    seed: { type: 'string' },
+    encrypted: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 });
 const soaks = await loadAll();
@@ -18,6 +23,8 @@ const [name] = positionals;
 const chosen = soaks.find((each) => each.name === name);
 const minutes = Number(values.minutes ?? chosen?.minutes);
 const seed = Number(values.seed ?? randomInt(MAX_SEED));
+if (values.encrypted) process.env['ARCHIPELAGO_TEST_ENCRYPTION'] = '1';
+const encryption = process.env['ARCHIPELAGO_TEST_ENCRYPTION'] === '1' ? ' --encrypted' : '';
 
 if (name === undefined || values.help) {
   process.stdout.write(help());
@@ -33,13 +40,14 @@ if (name === undefined || values.help) {
 
 function help(): string {
   const list = soaks.map((each) => `  ${each.name.padEnd(14)} ${each.summary} (${each.minutes} min)\n`).join('');
-  return `npm run soak -- NAME [--minutes M] [--seed S]
+  return `npm run soak -- NAME [--minutes M] [--seed S] [--encrypted]
 
 Runs a long loop of faults against real daemons, which it starts and stops.
 
 ${list}
   --minutes M    nominal length, instead of the default above; a soak ends by its counts of faults and requests
   --seed S       seed of the fault schedule; random by default
+  --encrypted    create encrypted stores, as ARCHIPELAGO_TEST_ENCRYPTION=1 does
 
 Exit status: 0 passed, 1 failed, 2 invalid options, 130 interrupted.
 `;
@@ -56,7 +64,7 @@ async function runSoak(soak: Soak): Promise<number> {
   const stopped = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stopped.abort());
   const note = (line: string) => void process.stdout.write(`${line}\n`);
-  note(`soak ${soak.name}, ${minutes} min, --seed ${seed}`);
+  note(`soak ${soak.name}, ${minutes} min, --seed ${seed}${encryption}`);
   let failed = false;
   let counts: Readonly<Record<string, number>> = {};
   try {
@@ -68,7 +76,7 @@ async function runSoak(soak: Soak): Promise<number> {
     await ending.run();
   }
   failed ||= (counts['violations'] ?? 0) > 0;
-  if (failed) note(`to repeat: npm run soak -- ${soak.name} --minutes ${minutes} --seed ${seed}`);
+  if (failed) note(`to repeat: npm run soak -- ${soak.name} --minutes ${minutes} --seed ${seed}${encryption}`);
   note(JSON.stringify({ name: soak.name, seed, minutes, ...counts }));
   if (failed) return 1;
   return stopped.signal.aborted ? INTERRUPTED : 0;

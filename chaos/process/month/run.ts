@@ -33,8 +33,10 @@ export async function runMonth(options: SoakOptions): Promise<SoakResult> {
   const directory = mkdtempSync(join(tmpdir(), 'month-'));
   options.atEnd(() => rmSync(directory, { recursive: true, force: true }));
   options.atEnd(() => loss.run());
-  const site = await startSite(loss.add, join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js'));
-  return new MonthRun(options, site, await prepareCluster(options.atEnd), directory).run(loss);
+  const standby = await prepareCluster(options.atEnd);
+  // The previous version has no encryption. The upgrade of an encrypted site is therefore only a rolling restart.
+  const launcher = standby.isEncrypted ? LAUNCHER : join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
+  return new MonthRun(options, await startSite(loss.add, launcher), standby, directory).run(loss);
 }
 
 class MonthRun implements CloudContext {

@@ -2,15 +2,15 @@
 import { expect } from 'vitest';
 import { indexOwner, serveObjects } from '../../../chaos/process/file-service.ts';
 import { identityOf, isRunning } from '../../../src/daemon/processes.ts';
-import { startCluster } from '../support/cluster.ts';
+import { type StartOptions, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { IndexLoad } from '../support/index-load.ts';
 import { eventually } from '../support/wait.ts';
 
 const ROUNDS = 10;
 
-daemonTest('no acknowledged object is lost, and guests keep their data process and their owner', async () => {
-  const cluster = await startCluster();
+async function killIndexProcesses(options: StartOptions): Promise<void> {
+  const cluster = await startCluster(options);
   const load = await IndexLoad.start(cluster, await serveObjects(cluster, 'box'), 'faults', 'n1');
   const guestSide = async () => [
     cluster.names.map((node) => cluster.dataPid(node)),
@@ -35,4 +35,12 @@ daemonTest('no acknowledged object is lost, and guests keep their data process a
   console.log(
     `${load.guestWrites} guest writes, the slowest with its read in ${load.longestGuestWaitMs.toFixed(1)} ms`,
   );
-});
+}
+
+daemonTest('no acknowledged object is lost, and guests keep their data process and their owner', () =>
+  killIndexProcesses({}),
+);
+
+daemonTest('the same holds on an encrypted store, whose journal records are sealed', () =>
+  killIndexProcesses({ isEncrypted: true }),
+);

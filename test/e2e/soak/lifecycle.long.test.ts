@@ -1,4 +1,5 @@
 /** The lifecycle soak on both stores, at a tenth of its length. */
+import { onTestFinished, vi } from 'vitest';
 import { soak as onDirectory } from '../../../chaos/process/soaks/lifecycle.ts';
 import { soak as onCeph } from '../../../chaos/process/soaks/lifecycle-ceph.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -10,4 +11,10 @@ daemonTest(onDirectory.summary, async () => void (await expectCleanSoak(onDirect
 
 requireTools(CEPH_TOOLS)('on Ceph', () => {
   daemonTest(onDirectory.summary, async () => void (await expectCleanSoak(onCeph.run, onCeph.minutes / 10)));
+
+  daemonTest('passes on an encrypted store', async () => {
+    vi.stubEnv('ARCHIPELAGO_TEST_ENCRYPTION', '1');
+    onTestFinished(() => void vi.unstubAllEnvs());
+    await expectCleanSoak(onCeph.run, onCeph.minutes / 10);
+  });
 });
