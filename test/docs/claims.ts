@@ -58,6 +58,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
   },
   'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },
+  'docs/guides/encryption.md': { '*': { test: 'e2e/encryption/keys.system.test.ts' } },
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/openstack.md': { '*': { test: 'e2e/openstack/cloud/guide.ts' } },
   'docs/guides/proxmox.md': {
@@ -87,7 +88,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/security.md': {
     usermod: { notRun: 'it changes the users and services of an installed hypervisor' },
     'Replace the Ceph key': { notRun: 'it would lock the other tests out of the Ceph cluster that they share' },
-    'Encryption at rest': RECIPES,
+    'LUKS for one disk': RECIPES,
     '*': GUIDES,
   },
 };

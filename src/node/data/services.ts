@@ -4,7 +4,7 @@
  */
 
 import { type FeatureCheck, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
-import type { NodeStore } from '../../blocker/index.ts';
+import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
 import { IndexRoutes } from '../../cluster/index-routes.ts';
@@ -164,6 +164,17 @@ function inspectionMethods(data: () => DataServices) {
   } satisfies Partial<Handlers<DataMethods>>;
 }
 
+function registryBackupMethods(parts: () => BackupParts) {
+  return {
+    writeCopy: ({ set, part, bytes }) => parts().writePart({ set, part }, Buffer.from(bytes, 'base64')),
+    hasCopy: (name) => hasPart(parts(), name),
+    removeCopies: ({ sets }) => removeSets(parts(), sets),
+    invalidateCopies: ({ sets }) => invalidateSets(parts(), sets),
+    readCopies: () => readCopies(parts()),
+    listCopies: async () => (await parts().listParts()).map(({ set }) => set),
+  } satisfies Partial<Handlers<DataMethods>>;
+}
+
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
 export function serviceMethods(
   data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
@@ -181,12 +192,7 @@ export function serviceMethods(
       return serve(request);
     };
   return {
-    writeCopy: ({ set, part, bytes }) => data().store.backups.writePart({ set, part }, Buffer.from(bytes, 'base64')),
-    hasCopy: (name) => hasPart(data().store.backups, name),
-    removeCopies: ({ sets }) => removeSets(data().store.backups, sets),
-    invalidateCopies: ({ sets }) => invalidateSets(data().store.backups, sets),
-    readCopies: () => readCopies(data().store.backups),
-    listCopies: async () => (await data().store.backups.listParts()).map(({ set }) => set),
+    ...registryBackupMethods(() => data().store.backups),
     ...sweeperMethods(() => data().store),
     ...storeKeyMethods(data),
     ...inspectionMethods(data),

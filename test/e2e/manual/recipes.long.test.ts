@@ -75,7 +75,7 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
   it('for LUKS leaves no plain text in the store, and a clone opens with the same key', async () => {
     const [cluster, directory] = [await startCluster({ nodes: 1 }), temporaryDirectory()];
     await writeImage(join(directory, 'image.qcow2'), 'qcow2', directory);
-    const [steps] = blocksOf(SECURITY, 'sh', 'Encryption at rest');
+    const [steps] = blocksOf(SECURITY, 'sh', 'LUKS for one disk');
     const [, options] = /`(-object secret.*?)`/.exec(readPage(SECURITY))!;
     const typed = await type(cluster, directory, `{\n${steps}} >&2\nprintf '%s\\n' ${options}`);
     const key = join(directory, 'vault.key');
