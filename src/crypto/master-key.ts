@@ -30,7 +30,9 @@ export class MasterKey {
   /** Returns null for a wrong key. */
   static async unwrap(wrapped: Buffer, key: Buffer): Promise<MasterKey | null> {
     const wrappingKey = await stretch(key, wrapped.subarray(0, SALT_BYTES));
-    const secret = decrypt(wrappingKey, WRAPPED_NAME, wrapped.subarray(SALT_BYTES), KEY_BYTES);
+    // Not in Node's pool, whose memory unrelated buffers share.
+    const output = Buffer.alloc(KEY_BYTES);
+    const secret = decrypt(wrappingKey, WRAPPED_NAME, wrapped.subarray(SALT_BYTES), KEY_BYTES, output);
     return secret && new MasterKey(secret);
   }
 

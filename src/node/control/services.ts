@@ -13,6 +13,7 @@ import type { DataMethods, NodeMethods } from '../../cluster/protocol.ts';
 import { SealWorker } from '../../cluster/seal-worker.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { JobTable } from '../../gateway/admin/job-table.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { backupStoreOf, RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
@@ -81,7 +82,8 @@ export function createServices(options: ServicesOptions) {
   const context = { ...options, clusterId: config.clusterId, cluster, jobs, backupProcesses };
   const scopedGc = new ScopedGcWorker(context);
   const gc = new GcWorker(context);
-  const registryBackup = new RegistryBackupWriter({ ...context, store: backupStoreOf(request) });
+  const isEncrypted = keyFileOf(config.store) !== undefined;
+  const registryBackup = new RegistryBackupWriter({ ...context, store: backupStoreOf(request), isEncrypted });
   const workers = new LeaderWorkers(context, [
     new TrashExpiry(context),
     scopedGc,

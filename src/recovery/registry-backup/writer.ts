@@ -22,6 +22,7 @@ import type { DataMethods } from '../../cluster/protocol.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry, RegistryChange } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
+import { packConcealedBackup, packConcealedChanges } from './concealed-size.ts';
 import { type BackupOrigin, changesText } from './format.ts';
 import { packBackup } from './full-backup.ts';
 import { LAST_PART, setOf } from './sets.ts';
@@ -61,6 +62,7 @@ export interface RegistryBackupWriterOptions {
   readonly registry: Registry;
   readonly raft: () => Pick<RaftNode, 'readBarrier' | 'status'>;
   readonly store: BackupStore;
+  readonly isEncrypted?: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -261,14 +263,14 @@ export class RegistryBackupWriter implements LeaderWorker {
   }
 
   private async writeFull(): Promise<void> {
-    const { registry, raft, store, log } = this.options;
+    const { registry, raft, store, isEncrypted, log } = this.options;
     await raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     // From here on, buffer all changes until an incremental part has them.
     this.changed = new Map();
     const { changed } = this;
     const origin = this.originAt(raft().status().appliedIndex);
     const { incarnation, index, term } = origin;
-    const bytes = await packBackup(origin, registry.entries());
+    const bytes = await (isEncrypted ? packConcealedBackup : packBackup)(origin, registry.entries());
     await store.writePart({ set: this.ownSet, part: 0 }, bytes);
     // An empty incremental part lets a recovery detect that a deposed leader has deleted the full backup.
     const noChanges = changesText({ ...origin, base: index, part: 1 }, []);
@@ -295,7 +297,8 @@ export class RegistryBackupWriter implements LeaderWorker {
     const origin = this.originAt(this.changedIndex);
     const entries = written.map(([key, value]) => ({ key, value }));
     const text = changesText({ ...origin, term, base, part }, entries);
-    await this.options.store.writePart({ set: this.ownSet, part }, gzipSync(text));
+    const bytes = this.options.isEncrypted ? packConcealedChanges(text) : gzipSync(text);
+    await this.options.store.writePart({ set: this.ownSet, part }, bytes);
     if (this.baseBackup !== following) return;
     this.savedIndex = origin.index;
     if (text.length < PART_BYTES) return;

@@ -47,7 +47,7 @@ import { diskCacheDirectory, diskCacheKeys, prepareDiskCache } from '../local/di
 import { type JoinEnvironment, requestJoin } from '../local/join-request.ts';
 import { objectsTable, placementKeys, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
 import { freePorts } from '../local/ports.ts';
-import { keyFileKeys } from '../local/store-key.ts';
+import { keyFileKeys, refuseKeyInStore } from '../local/store-key.ts';
 import { checkAccess } from './access.ts';
 import { checkStoreOwner, withStoreHint } from './access-check/files.ts';
 import { userForStore } from './enable.ts';
@@ -126,6 +126,7 @@ async function planNode(options: JoinOptions, token: JoinToken, directory: strin
     ...diskCacheKeys(options.diskCache, token.store.kind, name),
     ...keyFileKeys(options.keyFile, token.store.kind),
   };
+  if (store.kind === 'file') refuseKeyInStore(store.keyFile, store.directory);
   const { control, data } = await addressesFor(options, token);
   const inside = store.kind === 'file' && store.directory.startsWith(`${directory}/`);
   const own = {

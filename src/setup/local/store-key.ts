@@ -21,14 +21,17 @@ export function isInStore(keyFile: string, storeDirectory: string | undefined): 
   return storeDirectory !== undefined && resolvedPath(keyFile).startsWith(join(resolvedPath(storeDirectory), '/'));
 }
 
+export function refuseKeyInStore(keyFile: string | undefined, storeDirectory: string | undefined): void {
+  if (keyFile === undefined || !isInStore(keyFile, storeDirectory)) return;
+  throw new ArchipelagoError('invalid-argument', `the key file ${keyFile} is inside the store that it protects`, {
+    hint: 'keep it on a local disk of each host, and replace a key that has been in the store',
+  });
+}
+
 /** Checks the key file of a new cluster, and returns the notes for the operator. */
 export async function checkNewKey(keyFile: string | undefined, storeDirectory: string | undefined): Promise<string[]> {
   if (keyFile === undefined) return [];
-  if (isInStore(keyFile, storeDirectory)) {
-    throw new ArchipelagoError('invalid-argument', `the key file ${keyFile} is inside the store that it protects`, {
-      hint: 'keep it on a local disk of each host',
-    });
-  }
+  refuseKeyInStore(keyFile, storeDirectory);
   const key = await readNodeKeyFile(keyFile);
   return [
     `The store is encrypted with the key in ${keyFile}. Keep a copy on another machine: if the key is lost, all ` +

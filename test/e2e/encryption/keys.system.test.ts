@@ -118,6 +118,7 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     const joinWith = (file: string) => cluster.cli(['cluster', 'join', token, '--name', 'n2', '--key-file', file]);
     const file = writeKey(cluster, 'other.key');
     expect(await joinWith(file)).toMatchObject(refusal('is wrong'));
+    expect(await joinWith(join(cluster.directory, 'store/key'))).toMatchObject(refusal('inside the store'));
     expect((await cluster.status()).nodes).toHaveLength(1);
 
     rmSync(cluster.keyFile);
