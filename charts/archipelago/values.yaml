@@ -30,6 +30,11 @@ store:
     claimName: ""
     # A directory that every host has mounted from one server.
     hostPath: ""
+  # Encrypts the store of a new cluster. If the key is lost, all data is lost.
+  encryption:
+    # An existing Secret in the release's namespace, and its entry with the key.
+    secret: ""
+    secretKey: key
 
 # Each host keeps its member's identity and Raft log here. `helm uninstall` does not delete it.
 stateDirectory: /var/lib/archipelago

@@ -77,7 +77,10 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     'After a site restore': KUBERNETES,
     'When a host fails': CHART,
   },
-  'docs/guides/kubernetes-operations.md': { '*': CHART },
+  'docs/guides/kubernetes-operations.md': {
+    "Replacing the store's key": { test: 'e2e/platforms/kubernetes-encryption.long.test.ts' },
+    '*': CHART,
+  },
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },
   'docs/guides/virtual-machines.md': { 'Grow a disk': { test: 'e2e/nbd/guest-growth.long.test.ts' }, '*': GUIDES },
   'docs/guides/data-protection.md': { '*': GUIDES },

@@ -12,6 +12,9 @@
 {{- if $values.diskCache.hostPath -}}
   {{- $store = merge $store (dict "diskCache" "/mnt/cache" "diskCacheBytes" $values.diskCache.size) -}}
 {{- end -}}
+{{- if $values.store.encryption.secret -}}
+  {{- $_ := set $store "keyFile" "/etc/archipelago/store-key/key" -}}
+{{- end -}}
 
 {{- $http := dict "listen" (printf "%s:%d" (ternary "" "127.0.0.1" $values.dashboard.enabled) (int $values.ports.admin)) -}}
 {{- if and $values.dashboard.enabled $values.dashboard.tlsSecret -}}
@@ -141,6 +144,10 @@ backup-keys: {{ quote $values.backups.keySecret }}
 {{- if (first .).Values.store.ceph.monitors }}
 - { name: ceph, mountPath: /etc/ceph, readOnly: true }
 {{- end }}
+{{- /* With a subPath, a replaced key would not reach a running pod. */}}
+{{- if (first .).Values.store.encryption.secret }}
+- { name: store-key, mountPath: /etc/archipelago/store-key, readOnly: true }
+{{- end }}
 {{- range $name, $_ := include "archipelago.nodeSecrets" . | fromYaml }}
 - { name: {{ $name }}, mountPath: /etc/archipelago/{{ $name }}, readOnly: true }
 {{- end }}
@@ -167,6 +174,14 @@ backup-keys: {{ quote $values.backups.keySecret }}
 - { name: store, persistentVolumeClaim: { claimName: {{ quote .directory.claimName }} } }
 {{- else }}
 - { name: store, hostPath: { path: {{ quote .directory.hostPath }}, type: Directory } }
+{{- end }}
+{{- /* Not optional: kubelet would remove the file from running pods if the Secret were deleted. */}}
+{{- if .encryption.secret }}
+- name: store-key
+  secret:
+    secretName: {{ quote .encryption.secret }}
+    defaultMode: 288 # 0440
+    items: [{ key: {{ quote .encryption.secretKey }}, path: key }]
 {{- end }}
 {{- end }}
 {{- with $values.diskCache.hostPath }}

@@ -72,3 +72,12 @@
 {{- end }}
 {{- end }}
 {{- end }}
+
+{{- /* The pods would wait for the key without a message in their logs. */ -}}
+{{- with .Values.store.encryption }}
+{{- if and .secret (lookup "v1" "Namespace" "" "kube-system") }}
+{{- if not (dig "data" .secretKey "" (lookup "v1" "Secret" $.Release.Namespace .secret)) }}
+  {{- fail (printf "store.encryption needs the Secret %s/%s with the key in its entry '%s': the chart never creates a key" $.Release.Namespace .secret .secretKey) }}
+{{- end }}
+{{- end }}
+{{- end }}

@@ -6,7 +6,7 @@ import { CHECK_OPTIONS } from '../../daemon/job/fork.ts';
 import { type JobOptions, runJob } from '../../daemon/job/run.ts';
 import type { SystemUser } from '../../daemon/users.ts';
 import type { MethodTable } from '../../rpc/index.ts';
-import { ACCESS_CHECK_JOB, STORE_CLUSTER_JOB } from './access-check/methods.ts';
+import { ACCESS_CHECK_JOB, STORE_CLUSTER_JOB, type StoreCluster } from './access-check/methods.ts';
 import { configuredFiles } from './configured-files.ts';
 
 /** librados waits five minutes for its monitors, and a hard NFS mount waits forever. */
@@ -20,10 +20,10 @@ export function checkAccess(config: NodeConfig, user: SystemUser, isNewCluster: 
 }
 
 /**
- * Runs the checks as the user of this process, for a node that may belong to any cluster. Resolves to the id of the
- * store's cluster, or to null if the store is empty.
+ * Runs the checks as the user of this process, for a node that may belong to any cluster. Resolves to null if the
+ * store is empty.
  */
-export function findStoreCluster(config: NodeConfig, clock: Clock): Promise<string | null> {
+export function findStoreCluster(config: NodeConfig, clock: Clock): Promise<StoreCluster | null> {
   const { store } = config;
   return runJob(STORE_CLUSTER_JOB, { store, files: configuredFiles(config) }, jobOptions(store, clock));
 }

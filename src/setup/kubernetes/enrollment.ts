@@ -13,16 +13,23 @@ import { ArchipelagoError, type Log, pathExists, pause, zoneProblem } from '../.
 import { decodeToken, type JoinToken } from '../../cluster/joining.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { wasRemoved } from '../../daemon/layout.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { requestInvitation } from '../../integrations/kubernetes/admission.ts';
 import { KubernetesApi } from '../../integrations/kubernetes/api.ts';
 import { newMemberName } from '../../integrations/kubernetes/member-names.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
-import { findStoreCluster } from '../host/access.ts';
 import { markUnfinished, UNFINISHED_FILE } from '../host/new-cluster.ts';
 import { type JoinEnvironment, requestJoin } from '../local/join-request.ts';
 import { refuseUsed } from '../local/new-node.ts';
+import { checkNewKey } from '../local/store-key.ts';
 import { type MemberIdentity, NodeState } from './node-state.ts';
-import { refuseLabeledNodes, refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
+import {
+  findUnlockedCluster,
+  refuseLabeledNodes,
+  refuseOtherCluster,
+  refuseOtherEncryption,
+  refuseOtherLocation,
+} from './store-checks.ts';
 
 const ZONE_LABEL = 'topology.kubernetes.io/zone';
 const FIRST_RETRY_MS = 1_000;
@@ -73,7 +80,9 @@ export class HostEnrollment {
     const identity = state.readIdentity();
     const obstacle = identity && this.obstacleTo(identity);
     if (identity !== null && obstacle === null) {
-      refuseOtherLocation(state.planAnyMember().store, identity.store);
+      const { store } = state.planAnyMember();
+      refuseOtherLocation(store, identity.store);
+      refuseOtherEncryption(store, identity.store);
       return identity;
     }
     if (identity !== null) {
@@ -104,10 +113,13 @@ export class HostEnrollment {
     // The controllers of a new installation have no node yet, and so refuse.
     const invitation = await this.invitation().catch(() => null);
     if (invitation !== null) refuseOtherCluster(null, invitation.cluster);
+    const { store } = state.planAnyMember();
+    const notes = await checkNewKey(keyFileOf(store), store.kind === 'file' ? store.directory : undefined);
     const { self } = await this.newIdentity();
     const clusterId = randomBytes(16).toString('hex');
     markUnfinished(state.paths.directory);
     environment.log.info({ member: self.name, clusterId }, 'the store is empty: creating a cluster');
+    for (const note of notes) environment.log.warn({}, note);
     return state.write({ name: self.name, clusterId, zone, bootstrap: { members: [self] } });
   }
 
@@ -172,7 +184,7 @@ export class HostEnrollment {
   }
 
   private storeCluster(): Promise<string | null> {
-    return findStoreCluster(this.state.planAnyMember(), this.environment.clock);
+    return findUnlockedCluster(this.state.planAnyMember(), this.environment.clock);
   }
 
   private async zone(): Promise<string | undefined> {

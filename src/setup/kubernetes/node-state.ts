@@ -27,6 +27,7 @@ const storedSchema = identitySchema.extend({
     mapsPool: z.string().optional(),
     blocksPool: z.string().optional(),
     namespace: z.string().optional(),
+    keyFile: z.string().optional(),
   }),
 });
 const RESERVED_KEYS = [...Object.keys(identitySchema.shape), 'listen', 'dataListen', 'dataDirectory'];

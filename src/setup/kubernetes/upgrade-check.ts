@@ -2,10 +2,9 @@
 import { ArchipelagoError, type Clock, pathExists } from '../../base/index.ts';
 import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
 import { checkCertificate } from '../../sockets/certificates.ts';
-import { findStoreCluster } from '../host/access.ts';
 import { isFree, listeners } from '../local/ports.ts';
 import type { NodeState } from './node-state.ts';
-import { refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
+import { findUnlockedCluster, refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
 
 /** Throws unless the host's member could start with the new settings. */
 export async function checkUpgrade(state: NodeState, clock: Clock): Promise<void> {
@@ -13,7 +12,7 @@ export async function checkUpgrade(state: NodeState, clock: Clock): Promise<void
   const { http, objects, raftDirectory, file } = planned;
   if (http.listen?.tls) checkCertificate('http', http.listen.tls);
   if (objects?.tls) checkCertificate('objects', objects.tls);
-  const storeCluster = await findStoreCluster(planned, clock);
+  const storeCluster = await findUnlockedCluster(planned, clock);
   if (!pathExists(file) || !pathExists(raftDirectory)) return;
   const current = loadConfig(file);
   refuseOtherLocation(planned.store, current.store);

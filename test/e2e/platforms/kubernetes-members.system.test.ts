@@ -1,7 +1,8 @@
 /** The processes of the Helm chart's pods, as hosts on loopback addresses, with a stand-in for the Kubernetes API. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
@@ -66,8 +67,9 @@ async function startSite() {
   const network = ownLoopback().replace(/\d+$/, '');
   for (const [index, host] of ['voter', 'worker', 'copy'].entries())
     fake.addNode(host, `${network}${index + 1}`, { 'topology.kubernetes.io/zone': `zone-${host}` });
-  const node = (host: string, { mode = 'run', store = 'store' } = {}) => {
-    const settings = { store: { kind: 'file', directory: home(store), sharedDirectory: true } };
+  const node = (host: string, { mode = 'run', store = 'store', key = '' } = {}) => {
+    const keyFile = key === '' ? undefined : home(key);
+    const settings = { store: { kind: 'file', directory: home(store), sharedDirectory: true, keyFile } };
     const own = [`--host=${host}`, `--data=${home(host)}`, `--admission=${fake.mountToken(host)}`, `--mode=${mode}`];
     const shared = ['--voters=voter', `--settings=${JSON.stringify(settings)}`, `--stop-socket=${home('stop.sock')}`];
     return new Pod(['node', ...common(host), ...own, ...shared], fake.environment);
@@ -170,6 +172,9 @@ it('creates no second cluster when the state or the store is missing, and restor
   await api('createVolume', { body: { name: 'kept', size: 2 ** 20 } });
   expect(await node('voter', { mode: 'check' }).ended).toBe(0);
   await node('voter', { mode: 'check', store: 'empty' }).expectFailure('the store has no cluster');
+  writeFileSync(home('key'), 'a key for a plain store');
+  await node('voter', { mode: 'check', key: 'key' }).expectFailure('is not encrypted');
+  await node('worker', { key: 'key' }).expectFailure('is not encrypted');
   await founder.stop();
   const superblock = readFileSync(home('store/superblock'), 'utf8');
 
@@ -192,5 +197,49 @@ it('creates no second cluster when the state or the store is missing, and restor
   await paused.stop();
   node('voter');
   expect(await members('voter')).not.toContain(lost);
+  expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
+});
+
+it('creates an encrypted store, and joins, upgrades and restores only with its key', TIMEOUT, async () => {
+  const { home, node, controller, api, members } = await startSite();
+  const key = 'right';
+  for (const name of [key, 'wrong']) writeFileSync(home(name), randomBytes(32).toString('base64'));
+  writeFileSync(home('blank'), '\n');
+  await node('voter', { key: 'blank' }).expectFailure('is empty', 3);
+  expect(readdirSync(home('store'))).toEqual([]);
+  const founder = node('voter', { key });
+  await founder.expectOutput('if the key is lost');
+  const admission = controller();
+  await members('voter');
+  await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
+  await api('createVolume', { body: { name: 'kept', size: 2 ** 20 } });
+
+  const expectRefusals = async (host: string, mode: string) => {
+    await node(host, { mode }).expectFailure('store.encryption.secret');
+    await node(host, { mode, key: 'wrong' }).expectFailure('opens no key slot');
+  };
+  await expectRefusals('voter', 'check');
+  expect(await node('voter', { mode: 'check', key }).ended).toBe(0);
+  await expectRefusals('worker', 'run');
+  await node('worker', { key: 'missing' }).expectFailure('there is no file', 3);
+  expect(existsSync(join(home('worker'), 'node'))).toBe(false);
+  await members('voter');
+  const worker = node('worker', { key });
+  const nodes = await members('voter', 'worker');
+  await waitFor(async () => expect(await api('listStoreKeys')).toMatchObject({ slots: [{ nodes }], problems: [] }));
+  await worker.stop();
+  await node('worker').expectFailure('is encrypted, but the chart has no key');
+  await node('worker', { key: 'wrong' }).expectFailure('opens no key slot', 1);
+
+  await admission.kill();
+  await founder.stop();
+  rmSync(home('voter'), { recursive: true });
+  await expectRefusals('voter', 'pause');
+  const paused = node('voter', { mode: 'pause', key });
+  await paused.expectOutput('the release is paused');
+  await run(process.execPath, [LAUNCHER, ...JSON.parse(paused.output).recovery.split(' ').slice(1)]);
+  await paused.stop();
+  node('voter', { key });
+  expect(await members('voter')).not.toContain(nodes[0]);
   expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
 });

@@ -22,6 +22,7 @@ const EVERYTHING = {
   ...CEPH,
   ...parse(blocksOf('docs/guides/kubernetes-operations.md', 'yaml')[0]!),
   image: { ...REQUIRED.image, pullSecrets: ['registry'] },
+  store: { ...CEPH.store, encryption: { secret: 'sealed', secretKey: 'passphrase' } },
   objects: { enabled: true, filesPage: true, tlsSecret: 'objects-tls' },
   snapshots: { groups: true },
   backups: { claimName: 'backups', credentialsSecret: 'bucket', keySecret: 'keys' },
@@ -172,6 +173,24 @@ requireTools(['helm'])('the Helm chart', () => {
     });
   });
 
+  it("mounts the store's key only in the containers that open the store, and lets its Secret change", async () => {
+    const [plain, resources] = [await render(CEPH), await render(EVERYTHING, DEFINITIONS)];
+    expect(JSON.stringify(plain)).not.toMatch(/store-key|keyFile/);
+    const mounts = containersOf(resources).flatMap(({ id, volumeMounts = [] }) =>
+      volumeMounts.filter(({ name }) => name === 'store-key').map((mount) => [id, mount]),
+    );
+    const mount = { name: 'store-key', mountPath: '/etc/archipelago/store-key', readOnly: true };
+    const users = ['voter', 'worker', 'check-upgrade'];
+    expect(Object.fromEntries(mounts)).toEqual(Object.fromEntries(users.map((name) => [`${name}/node`, mount])));
+    const secret = { secretName: 'sealed', defaultMode: 0o440, items: [{ key: 'passphrase', path: 'key' }] };
+    for (const name of users) {
+      const pod = podsOf(resources)[name]!;
+      expect(pod.volumes).toContainEqual({ name: 'store-key', secret });
+      expect((await configOf(pod)).store).toMatchObject({ keyFile: `${mount.mountPath}/key` });
+    }
+    expect(resources.filter(({ kind }) => kind === 'Secret').map(nameOf)).toEqual(['admission']);
+  });
+
   it.each([
     ['image.repository is required', { ...CEPH, image: {} }],
     ['voters must name 1, 3 or 5 Nodes', { ...CEPH, voters: ['a', 'b'] }],
@@ -184,6 +203,7 @@ requireTools(['helm'])('the Helm chart', () => {
     ['serviceMonitor.enabled needs dashboard.enabled', { ...CEPH, serviceMonitor: { enabled: true } }],
     ['the ports must differ', { ...CEPH, ports: { admin: 7002 } }],
     ["at '/devices/driver'", { ...CEPH, devices: { driver: 'auto' } }],
+    ["at '/store/encryption'", { ...CEPH, store: { ...CEPH.store, encryption: { key: 'in the values' } } }],
     ["at '/user'", { ...CEPH, user: 0 }],
     ['clusterId', { ...CEPH, config: { clusterId: 'x' } }],
     ['votres', { ...CEPH, votres: [] }],

@@ -52,6 +52,7 @@ it.each([
   ["uses the pools 'maps' and 'blocks'", {}, { store: { ...STORE, mapsPool: 'blocks', blocksPool: 'maps' } }],
   ["namespace 'kubernetes', not", {}, { store: { ...STORE, namespace: 'other' } }],
   ['not a directory', {}, { store: { kind: 'file', directory: '/mnt/store' } }],
+  ['is not encrypted, but the chart has a key', {}, { store: { ...STORE, keyFile: '/key' } }],
   ["must not set 'name'", {}, { name: 'other' }],
   ['logLevel', {}, { logLevel: 'loud' }],
 ])('changes nothing, and fails with: %s', async (message, changes, settings) => {

@@ -14,7 +14,13 @@ interface AccessRequest {
 
 export const ACCESS_CHECK_JOB: JobKind<AccessRequest, void> = { name: 'access-check', parent: {} };
 
-export const STORE_CLUSTER_JOB: JobKind<Pick<AccessRequest, 'store' | 'files'>, string | null> = {
+export interface StoreCluster {
+  readonly clusterId: string;
+  /** The reason why the node's key, or its lack of one, does not open the store. */
+  readonly keyMismatch: string | null;
+}
+
+export const STORE_CLUSTER_JOB: JobKind<Pick<AccessRequest, 'store' | 'files'>, StoreCluster | null> = {
   name: 'store-cluster',
   parent: {},
 };

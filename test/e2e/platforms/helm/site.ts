@@ -31,9 +31,9 @@ export class Site {
     this.cephDirectory = cephDirectory;
   }
 
-  static async create(atEnd: AtEnd): Promise<Site> {
+  static async create(atEnd: AtEnd, versions: Readonly<Record<string, string>> = VERSIONS): Promise<Site> {
     const network = await Hosts.create(atEnd);
-    const [ceph, archive] = await Promise.all([network.startCeph(), buildProductImages(network, VERSIONS)]);
+    const [ceph, archive] = await Promise.all([network.startCeph(), buildProductImages(network, versions)]);
     const first = await addKubernetesHost(network, {});
     const addWorker = () => addKubernetesWorker(network, first);
     const hosts = [first, ...(await Promise.all([addWorker(), addWorker(), addWorker()]))] as const;
@@ -60,6 +60,11 @@ export class Site {
       ceph auth del client.archipelago
       ceph auth add client.archipelago ${CAPABILITIES}
       ${INSTALLATION[1]}`);
+  }
+
+  /** Creates the Secret `store-key`, and leaves its key in store.key. */
+  createStoreKey(): Promise<string> {
+    return this.run(INSTALLATION[4]!);
   }
 
   /** The guide's command. `options` are appended, and `store` replaces its last line. */
