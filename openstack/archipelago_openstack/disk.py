@@ -17,7 +17,10 @@ ZERO_REQUEST_BYTES = 1 << 30
 
 
 class Disk(io.RawIOBase):
-    """Reads are short only at the end, and writes never. `flush` and `close` make the writes durable."""
+    """Reads are short only at the end, and writes never. `flush` and `close` make the writes durable.
+
+    Both may have any alignment. On an encrypted store, libnbd sends only whole sectors, so partial ones are read first.
+    """
 
     def __init__(self, socket: str, export: str) -> None:
         super().__init__()
@@ -34,6 +37,7 @@ class Disk(io.RawIOBase):
         self._call(partial(handle.connect_unix, socket))
         self._handle = handle
         self.size: int = handle.get_size()
+        self._block_bytes: int = handle.get_block_size(nbd.SIZE_MINIMUM) or 1
 
     def readable(self) -> bool:
         return True
@@ -57,7 +61,7 @@ class Disk(io.RawIOBase):
         def read() -> None:
             for start in range(0, len(view), REQUEST_BYTES):
                 part = view[start : start + REQUEST_BYTES]
-                part[:] = self._handle.pread(len(part), self._offset + start)
+                part[:] = self._read_at(self._offset + start, len(part))
 
         self._call(read)
         self._offset += len(view)
@@ -70,12 +74,7 @@ class Disk(io.RawIOBase):
 
         def write() -> None:
             for start in range(0, len(view), REQUEST_BYTES):
-                part = bytes(view[start : start + REQUEST_BYTES])
-                # Cinder's migrations and restores write every byte, which would allocate the whole volume.
-                if part == bytes(len(part)):
-                    self._handle.zero(len(part), self._offset + start)
-                else:
-                    self._handle.pwrite(part, self._offset + start)
+                self._write_at(self._offset + start, bytes(view[start : start + REQUEST_BYTES]))
 
         self._has_unflushed_writes = True
         self._call(write)
@@ -86,7 +85,10 @@ class Disk(io.RawIOBase):
         """Zeroes everything from the current offset on."""
 
         def zero() -> None:
-            for start in range(self._offset, self.size, ZERO_REQUEST_BYTES):
+            padding = -self._offset % self._block_bytes
+            if padding and self._offset < self.size:
+                self._write_at(self._offset, bytes(padding))
+            for start in range(self._offset + padding, self.size, ZERO_REQUEST_BYTES):
                 self._handle.zero(min(ZERO_REQUEST_BYTES, self.size - start), start)
 
         self._has_unflushed_writes = True
@@ -104,6 +106,24 @@ class Disk(io.RawIOBase):
             handle, self._handle, self._has_unflushed_writes = self._handle, None, False
             if handle is not None and handle.aio_is_ready():
                 self._call(handle.shutdown)
+
+    def _read_at(self, offset: int, length: int) -> bytes:
+        head, tail = offset % self._block_bytes, -(offset + length) % self._block_bytes
+        blocks: bytes = self._handle.pread(head + length + tail, offset - head)
+        return blocks[head : head + length] if head or tail else blocks
+
+    def _write_at(self, offset: int, data: bytes) -> None:
+        end = offset + len(data)
+        head, tail = offset % self._block_bytes, -end % self._block_bytes
+        if head:
+            data = self._read_at(offset - head, head) + data
+        if tail:
+            data += self._read_at(end, tail)
+        # Cinder's migrations and restores write every byte, which would allocate the whole volume.
+        if data == bytes(len(data)):
+            self._handle.zero(len(data), offset - head)
+        else:
+            self._handle.pwrite(data, offset - head)
 
     def _call(self, call: Callable[[], T]) -> T:
         try:

@@ -32,6 +32,20 @@ for change in [
 print(h.pread(3, 511).hex())`;
 const REFUSALS = `${'EINVAL\n'.repeat(5)}070707`;
 
+/** Cinder copies an image of any size like this, and its backup drivers read and write at any offset. */
+const OPENSTACK_DISK = `
+import sys
+sys.path.insert(0, '${ROOT}/openstack')
+from archipelago_openstack.disk import Disk
+with Disk(*sys.argv[1:]) as disk:
+    disk.seek(5)
+    disk.write(b'a' * 1100)
+    disk.write(bytes(3))
+    disk.seek(2001)
+    disk.zero_rest()
+    disk.seek(1103)
+    print(disk.read(6).hex())`;
+
 const padded = (content: Buffer) => Buffer.concat([content], Math.ceil(content.length / 512) * 512);
 
 function fileWith(content: Uint8Array): string {
@@ -74,6 +88,15 @@ requireTools([...NBD_TOOLS, ...S3_TOOLS, 'python3-cryptography'])('an encrypted 
     await expectContent('disk', expected.fill(9, 5, 1005).fill(0, 65_000, 66_001));
     const copy = await runToEnd('nbdcopy', [fileWith(randomBytes(1000)), local]);
     expect(copy).toMatchObject({ status: 1, stderr: expect.stringContaining('unaligned') });
+  });
+
+  it('serves the unaligned I/O of the OpenStack drivers', async () => {
+    await cluster().createVolume('cinder', '64K');
+    const expected = Buffer.alloc(64 << 10, 7);
+    await start().withDisk('cinder', (disk) => disk.write(0, expected));
+    const output = await run('python3', ['-B', '-c', OPENSTACK_DISK, cluster().node('n1').nbdSocket, 'cinder']);
+    expect(output.trim()).toBe('616100000007');
+    await expectContent('cinder', expected.fill('a', 5, 1105).fill(0, 1105, 1108).fill(0, 2001));
   });
 
   it('imports, clones, writes and publishes images whose size is no multiple of a sector', async () => {

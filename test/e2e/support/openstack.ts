@@ -18,6 +18,7 @@ export function runWithOpenStack(variant: 'openstack' | 'openstack-cloud', scrip
   mkdirSync(output, { recursive: true });
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
   buildDriverPackages({ root: ROOT, scratch: temporaryDirectory(), output, version, date: new Date() });
-  const command = ['bash', '-ec', `cd test/e2e/openstack/python\n${script}`];
+  const encryption = `ARCHIPELAGO_TEST_ENCRYPTION=${process.env['ARCHIPELAGO_TEST_ENCRYPTION'] ?? ''}`;
+  const command = ['env', encryption, 'bash', '-ec', `cd test/e2e/openstack/python\n${script}`];
   return runBeside(join(SCRIPTS, 'in-root'), [variant, scratch, ...command]);
 }

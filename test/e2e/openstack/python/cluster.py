@@ -2,6 +2,7 @@
 
 import functools
 import json
+import os
 import re
 import subprocess
 from pathlib import Path
@@ -33,7 +34,10 @@ def cli(*words):
 @functools.cache
 def start_cluster():
     """Node n1 is on this host, n2 on compute2, and n3 on compute3. Returns the URL of the object gateway."""
-    cli("up", "--detach")
+    key_file = DATA.parent / "store.key"
+    key_file.write_text("the key of every encrypted test cluster")
+    is_encrypted = os.environ.get("ARCHIPELAGO_TEST_ENCRYPTION") == "1"
+    cli("up", "--detach", *(["--key-file", key_file] if is_encrypted else []))
     cli("down")
     for number in 1, 2, 3:
         path = DATA / f"n{number}/node.toml"
