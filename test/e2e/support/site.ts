@@ -6,7 +6,7 @@ import { loadConfig } from '../../../src/daemon/config.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
 import { temporaryDirectory } from '../../backup/support.ts';
 import { backupsAt } from './backups.ts';
-import { startCluster } from './cluster.ts';
+import { type StartOptions, startCluster } from './cluster.ts';
 import { type CreatedUser, s3Clients } from './s3.ts';
 
 interface SiteTarget {
@@ -22,8 +22,8 @@ export function newTarget(kind: 'plain' | 'encrypted'): SiteTarget {
   return { target, keyFile };
 }
 
-export async function startSite({ target, keyFile }: SiteTarget) {
-  const cluster = await startCluster({ nodes: 1 });
+export async function startSite({ target, keyFile }: SiteTarget, options: StartOptions = {}) {
+  const cluster = await startCluster({ nodes: 1, ...options });
   const volumes = backupsAt(cluster.admin('n1'), target);
   const { api } = volumes;
   const key = keyFile === undefined ? [] : ['--key-file', keyFile];
