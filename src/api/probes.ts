@@ -117,6 +117,10 @@ export const nodeProbes = (z: Zod) =>
     store: storeProbe(z),
     logDisk: logDiskProbe(z).describe('the file system of the Raft log'),
     diskCache: diskCacheProbe(z).exactOptional().describe('absent without `store.diskCache`'),
+    storeKey: z
+      .object({ state: z.enum(['unusable', 'damaged']), error: z.string() })
+      .exactOptional()
+      .describe('set if `store.keyFile` would not open the store now, or its slot has lost a copy'),
     linksDown: peersByLink(z).describe('the first 20 nodes with a lease to which a needed link stays down'),
     linksFlapping: peersByLink(z).describe('the first 20 nodes to which a link keeps losing its connection'),
     ioErrors: volumeErrors(z).describe(

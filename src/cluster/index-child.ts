@@ -166,7 +166,7 @@ export class IndexChild extends Supervisor<IndexParentMethods, IndexProcessMetho
       this.launch().catch(() => undefined); // logged, and the next attempt follows
     }
     await withTimeout(this.activation.promise, START_TIMEOUT_MS, this.clock).catch(() => {
-      throw unavailable('has not started');
+      throw unavailable(`has not started${this.startError === null ? '' : `: ${this.startError}`}`);
     });
   }
 

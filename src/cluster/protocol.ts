@@ -163,6 +163,7 @@ export interface DataProbes
   readonly storeProblem?: string | undefined;
   /** Set while `NodeStore.checkAccess` fails. */
   readonly accessFault?: Pick<NodeProbes['store'], 'error' | 'hint'> | undefined;
+  readonly storeKey?: NodeProbes['storeKey'] | undefined;
 }
 
 export type NodeLoad = LoadReport & Pick<NodeProbes, 'diskCache'>;

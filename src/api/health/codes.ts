@@ -25,6 +25,8 @@ export const HEALTH_CODES = {
   'clock-skew': code('Clock skew', 'warning'),
   'log-disk-failing': code('Raft log disk failing', 'warning', 'critical'),
   'disk-cache-failing': code('Disk cache failing', 'warning'),
+  'store-key-unusable': code('Store key unusable', 'critical'),
+  'key-slot-damaged': code('Key slot damaged', 'warning'),
   'data-process-failing': code('Data process failing', 'critical'),
   'front-failing': code('Front failing', 'critical'),
   'node-no-lease': code('Node without a lease', 'warning'),

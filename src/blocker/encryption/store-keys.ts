@@ -1,5 +1,6 @@
 /** The key slots of an unlocked store. The caller must serialize changes, and decide which slots the nodes need. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { hash } from 'node:crypto';
+import { ArchipelagoError, BoundedMap } from '../../base/index.ts';
 import {
   addSlot,
   type KeySlot,
@@ -24,24 +25,32 @@ export interface StoreSlot {
 }
 
 const idOf = ({ name, masterId }: KeySlot) => name.slice(masterId.length + 1);
+const describe = (slot: KeySlot) => ({
+  id: idOf(slot),
+  intactCopies: SLOT_DIRECTORIES.length - slot.lostCopies.length,
+});
+const trialOf = ({ name }: KeySlot, key: Buffer) => `${name} ${hash('sha256', key)}`;
 
 export class StoreKeys {
   readonly master: MasterKey;
   private readonly files: SlotFiles;
+  /** Whether a key opens a slot, which never changes. A node repeats this test every few seconds. */
+  readonly #trials = new BoundedMap<string, boolean>(MAX_SLOTS ** 2);
 
-  constructor(files: SlotFiles, master: MasterKey) {
+  /** `key` has opened `slot`. */
+  constructor(files: SlotFiles, master: MasterKey, slot: KeySlot, key: Buffer) {
     this.files = files;
     this.master = master;
+    this.#trials.set(trialOf(slot, key), true);
   }
 
   async list(): Promise<StoreSlot[]> {
-    const slots = await this.read();
-    return slots.map((slot) => ({ id: idOf(slot), intactCopies: SLOT_DIRECTORIES.length - slot.lostCopies.length }));
+    return (await this.read()).map(describe);
   }
 
-  /** Returns the ids of the slots that a user's key opens. */
-  async openedBy(key: Buffer): Promise<string[]> {
-    return (await this.select(await this.read(), key)).map(idOf);
+  /** Returns the slots that a user's key opens. */
+  async openedBy(key: Buffer): Promise<StoreSlot[]> {
+    return (await this.select(await this.read(), key)).map(describe);
   }
 
   /** If the key has a slot already, this only restores that slot's lost copy. */
@@ -75,7 +84,10 @@ export class StoreKeys {
   /** It derives one key at a time, because each takes 32 MiB and a thread that I/O needs. */
   private async select(slots: readonly KeySlot[], key: Buffer): Promise<KeySlot[]> {
     const opened: KeySlot[] = [];
-    for (const slot of slots) if (slot.wrapped !== null && (await openSlot(slot, key)) !== null) opened.push(slot);
+    for (const slot of slots.filter(({ wrapped }) => wrapped !== null)) {
+      const trial = trialOf(slot, key);
+      if (this.#trials.get(trial) ?? this.#trials.set(trial, (await openSlot(slot, key)) !== null)) opened.push(slot);
+    }
     return opened;
   }
 }

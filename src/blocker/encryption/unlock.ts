@@ -32,7 +32,7 @@ export async function unlockStore(
   const slots = (await readSlots(files)).filter(({ masterId }) => masterId === keyId);
   for (const slot of slots) {
     const master = await openSlot(slot, key.bytes);
-    if (master !== null) return new StoreKeys(files, master);
+    if (master !== null) return new StoreKeys(files, master, slot, key.bytes);
   }
   throw opensNoSlot(files, key, keyId, slots);
 }
@@ -50,7 +50,7 @@ export async function createStore(
   const master = new MasterKey();
   const slot = await addSlot(files, master, key.bytes);
   const superblock = await createSuperblock(master.id);
-  if (superblock.keyId === master.id) return new StoreKeys(files, master);
+  if (superblock.keyId === master.id) return new StoreKeys(files, master, slot, key.bytes);
   await removeSlot(files, slot);
   return unlockStore(files, key, superblock);
 }
@@ -65,7 +65,7 @@ function notEncrypted({ name }: SlotFiles): ArchipelagoError {
 
 function lacksKey({ name }: SlotFiles): ArchipelagoError {
   return new ArchipelagoError('conflict', `${name} is encrypted, but this node has no key for it`, {
-    hint: "copy the key file of another node to this host, and name it in 'store.keyFile' of node.toml",
+    hint: "put your copy of the key on this host, and name it in 'store.keyFile' of node.toml",
   });
 }
 
@@ -80,6 +80,6 @@ function opensNoSlot({ name }: SlotFiles, { file }: UserKey, keyId: string, slot
   }
   const damage = damaged === 0 ? '' : `; damaged slots: ${damaged} of ${slots.length}`;
   return new ArchipelagoError('conflict', `the key in ${file} is wrong: it opens no key slot of ${name}${damage}`, {
-    hint: 'copy the key file of a node that runs; a new key needs `archipelago store-key add` first',
+    hint: 'restore the file from your copy of the key; a new key needs `archipelago store-key add` on a running node',
   });
 }

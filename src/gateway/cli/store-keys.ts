@@ -1,7 +1,8 @@
 /** `archipelago store-key …`: the keys of an encrypted store. */
+import { buffer } from 'node:stream/consumers';
 import { type Command, Option } from 'commander';
 import type { StoreKeysView } from '../../api/store-keys.ts';
-import { loadKeyFile } from '../../crypto/key-file.ts';
+import { loadKeyFile, parseKey } from '../../crypto/key-file.ts';
 import { table, warn } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
@@ -34,13 +35,15 @@ export function addStoreKeyCommands(program: Command, session: CliSession): void
     details:
       'No data is rewritten, and the other keys keep working. If the key has a slot already, the command only ' +
       'repairs that slot.',
-    options: [new Option('--key-file <file>', 'file with the new key').makeOptionMandatory()],
+    options: [new Option('--key-file <file>', 'file with the new key, or - for standard input').makeOptionMandatory()],
     examples: ['store-key add --key-file new.key'],
     async run({ options, api }) {
-      const { content } = await loadKeyFile(options.keyFile);
+      const content = await readKey(options.keyFile);
       const slot = await api('addStoreKey', { body: { key: content.toString('base64') } });
       warn(slot.warnings);
-      const text = slot.created ? `Added the key slot ${slot.id}.\n${NEXT_STEPS}` : `The key has the slot ${slot.id}.`;
+      const text = slot.created
+        ? `Added the key slot ${slot.id}.\n${NEXT_STEPS}`
+        : `The key already has the slot ${slot.id}, and both copies of it are intact now.`;
       return { json: slot, text };
     },
   });
@@ -56,6 +59,14 @@ export function addStoreKeyCommands(program: Command, session: CliSession): void
       return { json: removed, text: `Removed the key slot ${removed.id}.` };
     },
   });
+}
+
+async function readKey(file: string): Promise<Buffer> {
+  if (file !== '-') return (await loadKeyFile(file)).content;
+  const content = await buffer(process.stdin);
+  // It throws for an empty or oversized key.
+  parseKey(content, 'the key on standard input');
+  return content;
 }
 
 function slotTable({ slots }: StoreKeysView): string {

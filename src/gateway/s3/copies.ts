@@ -11,6 +11,7 @@ import { attributesOf, parseMetadata } from './metadata.ts';
 import { checksumType, writeConditions } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
 import { splitCopySource } from './target.ts';
+import { ENCRYPTION_ALGORITHM, ENCRYPTION_HEADER } from './unsupported.ts';
 import { newVersionHeaders, parseVersionId } from './versions.ts';
 import { isoSeconds, xmlResponse } from './xml-output.ts';
 
@@ -59,7 +60,9 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
   const replacesTags = replaces(request, 'x-amz-tagging-directive');
   const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
   const checksummer = checksummerOf(request);
-  if (isInPlace && version === undefined && !isFresh && !replacesTags && checksummer === null)
+  const encrypts = request.headers[ENCRYPTION_HEADER] === ENCRYPTION_ALGORITHM;
+  const isChange = isFresh || replacesTags || checksummer !== null || encrypts;
+  if (isInPlace && version === undefined && !isChange)
     throw new S3Error('InvalidRequest', 'A copy onto its own source must replace the metadata or name a version.');
   const { tags = [], ...attributes } = attributesOf(request);
   const options = {

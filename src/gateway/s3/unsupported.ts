@@ -75,6 +75,9 @@ export const ENCRYPTION_HEADER = 'x-amz-server-side-encryption';
 /** SSE-S3, which an encrypted store applies to every object. */
 export const ENCRYPTION_ALGORITHM = 'AES256';
 
+/** It concerns only SSE-KMS, so it has no effect with SSE-S3. */
+const BUCKET_KEY_HEADER = `${ENCRYPTION_HEADER}-bucket-key-enabled`;
+
 type RequestKind = 'download' | 'upload' | 'other';
 
 const isDownload = ({ level, method, subresource }: Route) =>
@@ -97,6 +100,7 @@ export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers' | 'c
   for (const name in request.headers) {
     if (!name.startsWith('x-amz-') || KNOWN_HEADERS.has(name) || name.startsWith('x-amz-meta-')) continue;
     if (kind === 'download' && !REFUSED_IN_DOWNLOADS.test(name)) continue;
+    if (name === BUCKET_KEY_HEADER && kind === 'upload' && request.core.data.isEncrypted) continue;
     const value = headerOf(request, name);
     if (name === ENCRYPTION_HEADER && value === ENCRYPTION_ALGORITHM) checkEncryptionHeader(request, kind);
     else if (value !== '' && value !== DEFAULT_VALUES.get(name)) throw notImplemented(`${name}: ${value}`);

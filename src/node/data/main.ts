@@ -44,6 +44,7 @@ import { WriterPidFiles } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { StoreAccessWatch } from '../../services/probes/store-access.ts';
+import { watchStoreKey } from '../../services/store-keys/used-slots.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter, locateBlocks } from '../../volume/index.ts';
 import { ControlNotices } from './control-notices.ts';
@@ -61,6 +62,7 @@ interface DataProcess extends DataServices {
   readonly notices: ControlNotices;
   readonly nodeStore: NodeStore;
   readonly storeAccess: StoreAccessWatch;
+  readonly sampleStoreKey: () => DataProbes['storeKey'];
   readonly statusRecord: OwnStatusRecord;
   readonly mount: SharedMount;
   readonly isLogOnStoreDisk: boolean;
@@ -214,6 +216,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     notices,
     nodeStore: store,
     storeAccess: new StoreAccessWatch(store),
+    sampleStoreKey: watchStoreKey(services),
     statusRecord: statusRecordStore(store, config.name),
     mount: new SharedMount(store.pin),
     isLogOnStoreDisk: await isLogOnStoreDisk(config),
@@ -288,6 +291,7 @@ function probe(): DataProbes {
     isLogOnStoreDisk: data().isLogOnStoreDisk,
     storeProblem: nodeStore.pin?.problem ?? undefined,
     accessFault: data().storeAccess.sample(),
+    storeKey: data().sampleStoreKey(),
   };
 }
 

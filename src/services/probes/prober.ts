@@ -81,6 +81,7 @@ export class Prober {
       store: { ...this.storeProbe(), usedBytes: null, availableBytes: null },
       logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
       ...(isServing && latest?.diskCache && { diskCache: latest.diskCache }),
+      ...(isServing && latest?.storeKey && { storeKey: latest.storeKey }),
       linksDown: { control: this.controlLinks.unreachablePeers, data: this.dataLinks.unreachablePeers },
       linksFlapping: { control: this.controlFlaps.flappingPeers, data: this.dataFlaps.flappingPeers },
       ioErrors: latest?.ioErrors ?? [],

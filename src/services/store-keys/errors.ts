@@ -3,7 +3,7 @@ import { ArchipelagoError, shortList } from '../../base/index.ts';
 
 export function notEncryptedError(): ArchipelagoError {
   return new ArchipelagoError('conflict', "this cluster's store is not encrypted", {
-    hint: 'only a new cluster can be encrypted; docs/guides/encryption.md shows how to move the data to one',
+    hint: 'only a new cluster can be encrypted; docs/guides/moving-to-encryption.md shows how to move the data to one',
   });
 }
 

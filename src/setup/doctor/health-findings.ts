@@ -54,6 +54,8 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'clock-skew': { check: 'clock' },
   'log-disk-failing': { check: 'log-disk' },
   'disk-cache-failing': { check: 'store' },
+  'store-key-unusable': { check: 'store-key' },
+  'key-slot-damaged': { check: 'store-key' },
   'data-process-failing': { check: 'node' },
   'front-failing': { check: 'node' },
   'node-no-lease': {
@@ -148,8 +150,10 @@ export function presentHealth(view: AssessedView, reported: ReportedNodes, remed
   });
 }
 
+const STORE_OUTAGES: readonly string[] = ['store-unresponsive', 'store-failing', 'store-key-unusable'];
+
 function repeatsStoreOutage({ code, affected, count }: HealthFinding, nodes: readonly string[]): boolean {
-  if (nodes.length === 0 || (code !== 'store-unresponsive' && code !== 'store-failing')) return false;
+  if (nodes.length === 0 || !STORE_OUTAGES.includes(code)) return false;
   // The list may be truncated, and is empty for a node before 0.5.0.
   return affected.length < count || affected.some(({ name }) => nodes.includes(name));
 }

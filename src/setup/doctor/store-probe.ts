@@ -33,15 +33,23 @@ type FileStore = Extract<ProbeRequest['config']['store'], { kind: 'file' }>;
 interface Probe extends ProbeRequest {
   readonly waitingFor: (step: string) => void;
   readonly report: (...findings: Finding[]) => void;
+  readonly reportOutage: (finding: Finding) => void;
   readonly reportUnusable: (finding: string, remedy: string) => void;
 }
 
 export const serveStoreProbe = jobServer(STORE_PROBE_JOB, async (request, { notify }) => {
   const { store, clusterId } = request.config;
   const report = (...findings: Finding[]) => notify('found', findings);
+  const reportOutage = (finding: Finding) => notify('unusable', finding);
   const reportUnusable = (finding: string, remedy: string) =>
-    notify('unusable', error('store', finding, 'The node cannot use its store.', remedy));
-  const probe: Probe = { ...request, report, reportUnusable, waitingFor: (step) => notify('waitingFor', step) };
+    reportOutage(error('store', finding, 'The node cannot use its store.', remedy));
+  const probe: Probe = {
+    ...request,
+    report,
+    reportOutage,
+    reportUnusable,
+    waitingFor: (step) => notify('waitingFor', step),
+  };
   try {
     // A process that has changed its user cannot open this file.
     const isShared = store.kind === 'file' && store.sharedDirectory;
@@ -116,7 +124,7 @@ async function probeKey(probe: Probe): Promise<void> {
     const { message } = ArchipelagoError.from(cause, `reading ${file}`);
     return probe.report(unchecked('store-key', 'The key of the store', sentence(message), AS_NODE_USER));
   }
-  probe.report(...(await checkKey(probe)));
+  for (const found of await checkKey(probe)) (found.severity === 'error' ? probe.reportOutage : probe.report)(found);
 }
 
 async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {

@@ -47,7 +47,9 @@ export function refuseOtherKeyFile(keyFile: string | undefined, { store, name, f
   if (wanted === undefined || wanted === has) return;
   if (has === undefined) {
     throw new ArchipelagoError('invalid-argument', `node ${name} exists, and has no key`, {
-      hint: 'only a new cluster can be encrypted; docs/guides/encryption.md shows how to move the data to one',
+      hint:
+        `if its store is encrypted, set store.keyFile in ${file}. Otherwise only a new cluster can be encrypted: ` +
+        'see docs/guides/moving-to-encryption.md',
     });
   }
   throw new ArchipelagoError('invalid-argument', `node ${name} exists, and has the key file ${has}`, {

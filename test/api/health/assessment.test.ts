@@ -150,6 +150,13 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'n2. No data is at risk',
     probes({ diskCache: DISK_CACHE }, { diskCache: { ...DISK_CACHE, state: 'failing' } }),
   ],
+  ['critical store-key-unusable', 'Cause: no file', probes({}, { storeKey: { state: 'unusable', error: 'no file' } })],
+  ['warning key-slot-damaged', 'n1', probes({ storeKey: { state: 'damaged', error: 'one copy' } })],
+  [
+    'critical store-failing',
+    'n1',
+    probes({ storeKey: { state: 'unusable', error: 'no slot' }, store: { ...PROBES.store, state: 'failing' } }),
+  ],
   ['critical log-disk-failing', 'quorum', probes({}, logDisk('failing', true), logDisk('unresponsive'))],
   ['critical store-full', 'Writes', fullStore(logDisk('full', true))],
   ['critical store-full, critical log-disk-failing', 'Writes', fullStore(logDisk('full'))],

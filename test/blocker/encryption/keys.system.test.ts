@@ -3,6 +3,7 @@ import { globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { openFileStore, type UserKey } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { freshDirectory, removeDirectory } from '../support.ts';
 import { keySuite, userKey } from './key-suite.ts';
 
@@ -24,6 +25,14 @@ describe('an encrypted directory', () => {
   const key = userKey('key');
 
   keySuite(async () => newPlace());
+
+  longOnly(it)('has at most eight slots', async () => {
+    const store = await newPlace().open(key);
+    for (let count = 2; count <= 8; count++) await store.keys!.add(Buffer.from(`key ${count}`));
+    await expect(store.keys!.add(Buffer.from('key 9'))).rejects.toThrow('8 key slots, which is the limit');
+    expect(await store.keys!.add(key.bytes)).toMatchObject({ created: false });
+    await store.close();
+  });
 
   it('is created again after a crash between its slot and its superblock, but never as a plain store', async () => {
     const place = newPlace();

@@ -13,6 +13,7 @@ import { doctor, finding, problems } from '../support/doctor.ts';
 import { NewNode } from '../support/new-node.ts';
 import { runToEnd } from '../support/processes.ts';
 import { follow, startReader } from '../support/reader.ts';
+import { eventually } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
 
 const newKey = () => `${randomBytes(32).toString('base64')}\n`;
@@ -90,7 +91,10 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     await qemuIo(cluster.uri('first', 'n1'), 'write -P 5 0 1M', 'flush');
     writeKey(cluster, 'store.key');
     expect((await cluster.cli(['volume', 'du'])).stderr).toContain('is wrong');
-    expect(await doctor(cluster)).toContainEqual(finding('error', 'store-key', 'is wrong'));
+    await eventually('health reports the key', async () =>
+      (await cluster.admin('n1').request('health')).findings.some(({ code }) => code === 'store-key-unusable'),
+    );
+    expect(await problems(cluster)).toEqual([finding('error', 'store-key', 'is wrong')]);
     await cluster.down();
 
     const before = changeTimes(cluster);
@@ -122,7 +126,8 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     expect((await cluster.status()).nodes).toHaveLength(1);
 
     rmSync(cluster.keyFile);
-    await cluster.json('store-key', 'add', '--key-file', file);
+    expect(await cluster.cli(['volume', 'du'])).toMatchObject(refusal('does not exist'));
+    await startReader(cluster).type(`archipelago store-key add --key-file - < ${file}`);
     writeKey(cluster, 'store.key', readFileSync(file, 'utf8'));
     expect(await joinWith(file)).toMatchObject({ status: 0 });
     await cluster.up();
@@ -163,7 +168,8 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
       [[''], '--key-file is empty'],
       [['missing.key'], 'does not exist'],
       [[writeKey(cluster, 'empty.key', '\n')], 'is empty'],
-      [['/dev/null'], 'is a pipe or a device'],
+      [['/dev/null'], 'more than once'],
+      [['/dev/stdin'], 'more than once'],
       [[file, '--store', 'memory'], 'has no --key-file'],
       [[file, '--keep-level'], 'no earlier version'],
       [[writeKey(cluster, 'store/key'), '--store-directory', store], 'inside the store'],

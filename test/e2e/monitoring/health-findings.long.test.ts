@@ -29,6 +29,7 @@ import { NODE_FAULTS } from '../support/health/node-faults.ts';
 import { STANDBY_FAULTS } from '../support/health/standby-faults.ts';
 import {
   failedWriteBack,
+  KEY_FAULTS,
   KILLED_OSD,
   MISSING_CACHE_DISK,
   MISSING_MANAGER,
@@ -114,6 +115,8 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
   });
 
   describe('of a standby', () => testFaults(STANDBY_FAULTS, () => startCluster(SINGLE)));
+
+  describe('of a key', () => testFaults(KEY_FAULTS, shareCluster({ ...SINGLE, isEncrypted: true })));
 
   describe('of a disk', () => {
     let disk: OvercommittedDisk;

@@ -55,6 +55,15 @@ const byDefault = (SSEAlgorithm: string, KMSMasterKeyID?: string) => ({
 });
 
 describe('an encrypted store', () => {
+  it('copies an object onto itself to encrypt it, and ignores a bucket key', async () => {
+    const { anna } = await encryptedWorld();
+    const object = { Bucket, Key: 'a', ServerSideEncryption: 'AES256' } as const;
+    await anna.send(new s3.PutObjectCommand({ ...object, Body: 'content', BucketKeyEnabled: true }));
+    await anna.send(new s3.CopyObjectCommand({ ...object, CopySource: 'bucket/a' }));
+    const { Body } = await anna.send(new s3.GetObjectCommand({ Bucket, Key: 'a' }));
+    expect(await Body!.transformToString()).toBe('content');
+  });
+
   it.each(['AES256', undefined] as const)('reports AES256 for objects that were uploaded with %s', async (asked) => {
     expect(await reportedAlgorithms(await encryptedWorld(), asked)).toEqual(Array(9).fill('AES256'));
   });

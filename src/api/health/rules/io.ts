@@ -5,9 +5,16 @@ import type { HealthFacts } from '../facts.ts';
 import { isStoreScarce, votersOf } from '../health.ts';
 import { causeOf, type HealthProblem, listOf, namesOf, problemOf, type RuleResults } from '../problem.ts';
 import { spaceOf } from './probe.ts';
+import { checkStoreKeys } from './store-key.ts';
 
 export function checkIo({ cluster }: HealthFacts): RuleResults {
-  return [...checkLinks(cluster), checkLogDisks(cluster), checkDiskCaches(cluster), ...checkClientErrors(cluster)];
+  return [
+    ...checkLinks(cluster),
+    checkLogDisks(cluster),
+    checkDiskCaches(cluster),
+    ...checkStoreKeys(cluster),
+    ...checkClientErrors(cluster),
+  ];
 }
 
 function checkLinks(cluster: ClusterView): RuleResults {

@@ -55,7 +55,7 @@ export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): R
 }
 
 /** Returns one probe of each node that has reported it, with the node's name. */
-export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates' | 'diskCache'>>(
+export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates' | 'diskCache' | 'storeKey'>>(
   { nodes }: ClusterView,
   key: Key,
 ) {

@@ -1,5 +1,5 @@
 /** Faults of the store of a single node. */
-import { rmSync, statfsSync } from 'node:fs';
+import { globSync, renameSync, rmSync, statfsSync } from 'node:fs';
 import { expect } from 'vitest';
 import { ceph, startManager } from '../../../../chaos/ceph/cluster.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
@@ -82,6 +82,28 @@ export const MISSING_MANAGER: Fault = {
   // The Ceph cluster of the tests starts without one.
   cause: async () => async () => startManager(await sharedCeph()),
 };
+
+/** For an encrypted store. */
+export const KEY_FAULTS: readonly Fault[] = [
+  {
+    name: 'a missing key file',
+    findings: { 'store-key-unusable': 'critical' },
+    affects: 'n1',
+    async cause({ keyFile }) {
+      renameSync(keyFile, `${keyFile}.away`);
+      return () => renameSync(`${keyFile}.away`, keyFile);
+    },
+  },
+  { name: 'a lost copy of a slot', findings: { 'key-slot-damaged': 'warning' }, cause: loseSlots('spare-keys') },
+  { name: 'the loss of all slots', findings: { 'store-key-unusable': 'critical' }, cause: loseSlots('*keys') },
+];
+
+function loseSlots(directories: string): Fault['cause'] {
+  return async (cluster) => {
+    for (const directory of globSync(storeOf(cluster, directories))) rmSync(directory, { recursive: true });
+    return () => cluster.json('store-key', 'add', '--key-file', cluster.keyFile);
+  };
+}
 
 export const MISSING_CACHE_DISK: Fault = {
   name: 'a cache disk that is not mounted',
