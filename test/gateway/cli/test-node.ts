@@ -62,7 +62,11 @@ export async function testNode(): Promise<TestNode> {
     reattach: () => {
       throw new Error('no client has been elsewhere');
     },
-    describe: (name: string) => ({ sizeBytes: volumeOf(name).size, readOnly: volumeOf(name).kind === 'snapshot' }),
+    describe: (name: string) => ({
+      sizeBytes: volumeOf(name).size,
+      readOnly: volumeOf(name).kind === 'snapshot',
+      minBlockBytes: 1,
+    }),
     async attach(name: string): Promise<Device> {
       const volume = volumeOf(name);
       const content = contentOf(volume.id);
@@ -73,6 +77,7 @@ export async function testNode(): Promise<TestNode> {
         attachment: { volumeId, toldOf: 0 as Epoch },
         sizeBytes: volume.size,
         blockSizeBytes: volume.blockSize,
+        minBlockBytes: 1,
         readOnly: volume.kind === 'snapshot',
         submit(io: VolumeIo) {
           try {
