@@ -63,7 +63,7 @@ export class StoreKeys {
       return { id: idOf(existing), created: false };
     }
     if (slots.length >= MAX_SLOTS) {
-      throw new ArchipelagoError('conflict', `the store has ${slots.length} key slots, which is the limit`, {
+      throw new ArchipelagoError('conflict', `the store has ${slots.length} key slots, and the limit is ${MAX_SLOTS}`, {
         hint: 'remove an unused one with `archipelago store-key rm`',
       });
     }

@@ -3,7 +3,7 @@
  * they serve.
  */
 
-import { type FeatureCheck, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
+import { type Clock, type FeatureCheck, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
 import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
@@ -60,6 +60,7 @@ export interface DataServicesOptions
 
 export interface DataServices {
   readonly config: NodeConfig;
+  readonly clock: Clock;
   readonly store: NodeStore;
   readonly lease: NodeLease;
   readonly volumes: Volumes;
@@ -125,6 +126,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const countGarbageEvents = () => garbageEvents + index.garbageEvents;
   return {
     config,
+    clock,
     store,
     lease,
     volumes,

@@ -181,11 +181,14 @@ async function createNode(
 
 function describe(config: NodeConfig, user: SystemUser, created: boolean): string {
   const isPackaged = installation().kind === 'deb';
+  const keyFile = keyFileOf(config.store);
   return [
     created ? `Created the cluster ${config.clusterId}.` : `This host already has the cluster ${config.clusterId}.`,
     serviceLine(config, user),
     '',
-    'On each further host:',
+    keyFile === undefined
+      ? 'On each further host:'
+      : `On each further host, after you have copied the key to ${keyFile}:`,
     `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME ` +
       `--listen ADDRESS${isPackaged ? '' : ` --data ${HOST_DIRECTORY}`}`,
     ...(isPackaged ? [] : ['  archipelago node enable NAME']),

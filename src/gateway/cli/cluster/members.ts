@@ -86,7 +86,9 @@ function addInvitations(cluster: Command, session: CliSession): void {
   addLeaf<{ expires?: string }>(cluster, session, {
     usage: 'invite',
     summary: 'Create a join token for one new node',
-    details: 'The token is single-use and contains a secret: treat it like a password.',
+    details:
+      'The token is single-use and contains a secret: treat it like a password. It does not contain the ' +
+      'key of an encrypted store: copy that to the new host first.',
     options: [new Option('--expires <time>', 'token lifetime, such as 30m, up to 7d (default: 1h)')],
     examples: [
       'archipelago cluster invite | archipelago cluster join - --name n4',
