@@ -4,8 +4,8 @@
  * position is written again after a failed append, so no nonce may derive from it.
  *
  * Invariant: a record is sealed once, before it is framed. The frame's checksum thus covers the ciphertext, and a
- * repeated append sends the same bytes. The store decides the form, never the record, so plaintext in an encrypted store
- * is `corrupt`.
+ * repeated append sends the same bytes. The store decides the form, never the record, so plaintext in an encrypted
+ * store is `corrupt`.
  */
 import { ArchipelagoError, hex16, type VolumeId } from '../../../base/index.ts';
 import type { RecordCipher } from '../../../blocker/index.ts';
