@@ -1,7 +1,7 @@
 /** The key slots of an encrypted store. */
 import type { Infer, Operations, Zod } from './operation.ts';
 
-export const KEY_SLOT_ID = /^[0-9a-f]{16}$/;
+const KEY_SLOT_ID = /^[0-9a-f]{16}$/;
 /** The base64 encoding of the largest key file. */
 const MAX_KEY_CHARACTERS = 21_848;
 const OLDER_NODE_HINT = 'its version has no encrypted stores';

@@ -53,8 +53,11 @@ export class StoreKeys {
     return (await this.select(await this.read(), key)).map(describe);
   }
 
-  /** If the key has a slot already, this only restores that slot's lost copy. */
-  async add(key: Buffer): Promise<{ id: string; created: boolean }> {
+  /**
+   * If the key has a slot already, this only restores that slot's lost copy.
+   * @param isRescue lifts the limit on slots. Without a usable key, none can be removed.
+   */
+  async add(key: Buffer, isRescue = false): Promise<{ id: string; created: boolean }> {
     const slots = await this.read();
     const [existing] = await this.select(slots, key);
     if (existing !== undefined) {
@@ -62,7 +65,7 @@ export class StoreKeys {
       await writeCopies(this.files, existing.lostCopies, existing.wrapped!);
       return { id: idOf(existing), created: false };
     }
-    if (slots.length >= MAX_SLOTS) {
+    if (slots.length >= MAX_SLOTS && !isRescue) {
       throw new ArchipelagoError('conflict', `the store has ${slots.length} key slots, and the limit is ${MAX_SLOTS}`, {
         hint: 'remove an unused one with `archipelago store-key rm`',
       });

@@ -25,6 +25,8 @@ export function slotFilesIn(files: FileSystem, directory: string): SlotFiles {
         // A temporary file could outlive its slot, and still open the store. A torn file fails its checksum.
         await writeDurably(files, path, content);
       } catch (error) {
+        // An empty file, as in a full store, would look like a damaged slot. The write's error is the one to report.
+        await files.promises.unlink(path).catch(() => undefined);
         throw ArchipelagoError.from(error, `writing ${path}`);
       }
     },

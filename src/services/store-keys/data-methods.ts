@@ -24,7 +24,11 @@ export function storeKeyMethods(node: () => KeyedNode & { readonly clock: Clock 
   return {
     listKeySlots: () => inTurn((keys) => keys.list()),
     usedKeySlots: () => inTurn(usedIds),
-    addKeySlot: ({ key }) => inTurn((keys) => keys.add(Buffer.from(key, 'base64'))),
+    addKeySlot: ({ key }) =>
+      inTurn(async (keys) => {
+        const [own] = await Promise.allSettled([usedIds(keys)]);
+        return keys.add(Buffer.from(key, 'base64'), own.status === 'rejected');
+      }),
     removeKeySlot: ({ id }) =>
       inTurn(async (keys) => {
         // The request may be late. This check keeps it from removing the last slot.

@@ -145,7 +145,9 @@ async function checkSchedules(nodes: readonly ContactedNode[], version: string):
       attempt('schedules', `The backup targets of node ${name}`, () => checkBackupTargets(name, request)),
     ),
     ...usable.slice(0, 1).map(({ request }) => attempt('schedules', 'Volume groups', () => checkGroups(request))),
-    ...encrypted.slice(0, 1).map(({ request }) => attempt('schedules', 'Backup keys', () => checkPlainTargets(request))),
+    ...encrypted
+      .slice(0, 1)
+      .map(({ request }) => attempt('schedules', 'Backup keys', () => checkPlainTargets(request))),
   ]);
   return groups.flat();
 }

@@ -117,7 +117,8 @@ function ringTests(): void {
 
 function installationTests(): void {
   beforeEach(() => {
-    for (const path of [SCRIPT, 'scripts/build-addon.sh', SOURCE, BINARY]) cpSync(join(ROOT, path), join(directory, path));
+    for (const path of [SCRIPT, 'scripts/build-addon.sh', SOURCE, BINARY])
+      cpSync(join(ROOT, path), join(directory, path));
   });
   const build = (compiler: string, ...args: string[]) =>
     execFileSync('sh', [join(directory, SCRIPT), ...args], { env: { ...process.env, CC: compiler }, stdio: 'pipe' });
