@@ -151,7 +151,10 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const [store, identity] = await Promise.all([
     openAsSuccessor(config, storeExists, log, storeRole(takeovers, home)),
     loadOrCreateIdentity(config.identityFile),
-  ]).catch((error: unknown) => home.close().then(() => Promise.reject(error)));
+  ]).catch(async (error: unknown) => {
+    await home.close();
+    throw error;
+  });
   config.storeIdentity = store.pin?.identity;
   const net = await NetHost.start({
     identity,
