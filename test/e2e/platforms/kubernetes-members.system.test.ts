@@ -205,7 +205,7 @@ it('creates an encrypted store, and joins, upgrades and restores only with its k
   const key = 'right';
   for (const name of [key, 'wrong']) writeFileSync(home(name), randomBytes(32).toString('base64'));
   writeFileSync(home('blank'), '\n');
-  await node('voter', { key: 'blank' }).expectFailure('is empty', 3);
+  await node('voter', { key: 'blank' }).expectFailure('is empty', 2);
   expect(readdirSync(home('store'))).toEqual([]);
   const founder = node('voter', { key });
   await founder.expectOutput('if the key is lost');
