@@ -3,7 +3,7 @@
  * clusters can share pools. Every mutable object carries its owner's epoch as an attribute, and every mutation checks
  * atomically that the stored epoch does not exceed its own.
  */
-import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
+import { BoundedMap, type Clock, type Epoch, type Generation, type Log, type VolumeId } from '../../base/index.ts';
 import type { BackupParts } from '../backup-parts.ts';
 import type { DiskCache } from '../disk-cache/cache.ts';
 import type { UserKey } from '../encryption/unlock.ts';
@@ -73,6 +73,8 @@ export async function openRadosStore(options: RadosStoreOptions): Promise<NodeSt
   }
 }
 
+const MAX_CLOSED_VOLUMES = 10_000;
+
 class RadosStore implements NodeStore {
   readonly kind = 'rados';
   readonly backups: BackupParts;
@@ -87,8 +89,11 @@ class RadosStore implements NodeStore {
   private readonly location: string;
   private readonly cache: ObjectCache | null;
   private readonly volumes = new Set<RadosVolumeStore>();
-  /** The last epoch under which this store owned each volume and closed it, leaving no operation in flight. */
-  private readonly lastClosed = new Map<VolumeId, Epoch>();
+  /**
+   * The last epoch under which this store owned each volume and closed it, leaving no operation in flight. Another
+   * process removes volumes, so their entries stay until they are evicted. A lost entry only causes fencing.
+   */
+  private readonly lastClosed = new BoundedMap<VolumeId, Epoch>(MAX_CLOSED_VOLUMES);
 
   constructor(client: RadosClient, superblocks: Superblocks, keyId: string | undefined, options: RadosStoreOptions) {
     const { mapsPool, blocksPool, namespace, cacheBytes, diskCache, clock } = options;
