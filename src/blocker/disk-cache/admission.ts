@@ -8,6 +8,7 @@ import { hashChunk } from './slot-table.ts';
 const FILLS_PER_DAY = 3;
 const MIN_BYTES_PER_SECOND = 16 << 20;
 const MIN_BURST_BYTES = 2 ** 30;
+const READERS_BURST_SHARE = 1 / 2;
 /** With two bits set for each chunk, about 3 % of the chunks that are read once count as repeated. */
 const FILTER_BITS_PER_CHUNK = 16;
 
@@ -53,9 +54,12 @@ export class CacheAdmission {
     return isRepeated;
   }
 
-  /** Returns false if the fill rate allows no further chunk. */
-  takeChunk(): boolean {
-    return this.fillRate.tryTake(CHUNK_BYTES, this.clock.nowMs());
+  /** Returns false if the fill rate allows no further chunk. Writes leave a part of the burst to reads. */
+  takeChunk(isWrite: boolean): boolean {
+    const { fillRate } = this;
+    const nowMs = this.clock.nowMs();
+    if (isWrite && fillRate.savedMs(nowMs) < fillRate.burstMs * READERS_BURST_SHARE) return false;
+    return fillRate.tryTake(CHUNK_BYTES, nowMs);
   }
 
   forgetMisses(): void {

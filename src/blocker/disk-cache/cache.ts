@@ -5,20 +5,14 @@
  */
 import { type Clock, type Log, type Timer, TokenBucket } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
-import type {
-  BlockObject,
-  DiskCacheControl,
-  DiskCacheStatus,
-  ObjectName,
-  ObjectRange,
-  WritableBlockObject,
-} from '../store.ts';
-import { CacheAdmission, type Policy } from './admission.ts';
+import type { BlockObject, DiskCacheControl, DiskCacheStatus, ObjectName, WritableBlockObject } from '../store.ts';
+import { CacheAdmission } from './admission.ts';
 import {
   ALL_CHUNKS,
   type ChunkCache,
   DiskCachedObject,
   DiskCachedWritableObject,
+  type Fill,
   OpenObject,
 } from './cached-object.ts';
 import type { CacheDisk } from './disk.ts';
@@ -82,7 +76,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     const { sizeBytes, clock, log } = options;
     this.options = options;
     this.geometry = geometryOf(sizeBytes);
-    this.table = new SlotTable(this.geometry.frames * this.geometry.segmentSlots);
+    this.table = new SlotTable(this.geometry.frames * this.geometry.segmentSlots, this.geometry.segmentSlots);
     this.monitor = new CacheMonitor(clock, log);
     this.admission = new CacheAdmission(sizeBytes, clock);
     this.hits = new Hits(clock, this.monitor, (problem) => this.readFailed(problem));
@@ -105,7 +99,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
       object: (stored) =>
         stored.index > MAX_OBJECT_INDEX ? stored : new DiskCachedWritableObject(this.hold(stored), scope, stored, true),
       shareBelow: (generation) => this.share(scope, generation),
-      close: () => scope.close(),
+      close: () => this.closeScope(scope),
     };
   }
 
@@ -162,21 +156,35 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     return this.content === null || request.scope.isClosed ? 'miss' : this.hits.read(this.content.ring, request);
   }
 
-  fill(name: ObjectName, scope: Scope, ranges: readonly ObjectRange[], policy: Policy): void {
+  fill({ name, scope, ranges, policy, isChange, credits }: Fill): void {
     const ring = this.content?.ring;
     if (ring === undefined || scope.isClosed) return;
+    const queue = isChange ? ring.probation : ring.main;
     for (const { offset, bytes } of ranges) {
       const first = Math.ceil(offset / CHUNK_BYTES);
       const end = Math.floor((offset + bytes.byteLength) / CHUNK_BYTES);
       if (policy === 'repeated' && !this.admission.isRepeated(name, first, end)) continue;
       for (let chunk = first; chunk < end; chunk++) {
         const slot = ring.locate(name, chunk, scope);
-        if (slot !== NO_SLOT && !ring.isOld(slot)) continue;
+        if (slot !== NO_SLOT) {
+          if (!isChange) this.table.addCredit(slot);
+          continue;
+        }
         const at = chunk * CHUNK_BYTES - offset;
-        if (!this.admission.takeChunk() || !ring.append(name, chunk, scope, bytes.subarray(at, at + CHUNK_BYTES)))
-          return;
+        // A chunk without space must leave the fill rate to the moves, which free that space.
+        if (!ring.hasSpace(queue) || !this.admission.takeChunk(isChange)) return;
+        if (!ring.append(queue, name, chunk, scope, bytes.subarray(at, at + CHUNK_BYTES), credits)) return;
       }
     }
+  }
+
+  creditsOf(name: ObjectName, scope: Scope, first: number, end: number): number {
+    let credits = Number.POSITIVE_INFINITY;
+    for (let chunk = first; chunk < end && credits > 0; chunk++) {
+      const slot = this.content?.ring.locate(name, chunk, scope) ?? NO_SLOT;
+      credits = slot === NO_SLOT ? 0 : Math.min(credits, this.table.credits[slot]!);
+    }
+    return credits;
   }
 
   drop(name: ObjectName, first: number, end: number): void {
@@ -209,17 +217,23 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     for (const segment of this.content?.ring.segments() ?? []) segment.needsIndex ||= segment.has(scope);
   }
 
+  private closeScope(scope: Scope): Promise<void> {
+    for (const segment of this.content?.ring.segments() ?? []) segment.needsSweep ||= segment.has(scope);
+    return scope.close();
+  }
+
   private open(): void {
     const { disk, clock } = this.options;
+    const { monitor, admission } = this;
     this.state = 'running';
     this.timer?.cancel();
     const ring = new SegmentRing(this.geometry, this.table);
     const failed = (error: unknown) => {
       if (this.content?.ring !== ring) return;
-      this.monitor.fail(error);
+      monitor.fail(error);
       this.reopenAfter(SUSPENSION_MS);
     };
-    const files = new SegmentFiles({ ring, disk, monitor: this.monitor, clock, stamp: () => this.stamp, failed });
+    const files = new SegmentFiles({ ring, disk, monitor, admission, clock, stamp: () => this.stamp, failed });
     this.content = { ring, files };
     void files
       .open(() => (this.mayLoad ? this.stamp : null))

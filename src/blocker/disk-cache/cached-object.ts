@@ -4,6 +4,7 @@
  *
  * - A change drops the chunks that it touches before it starts.
  * - Data enters the cache only after the store has succeeded, and only if no other change has overlapped the operation.
+ *   Operations overlap if they touch the same chunk, because a read fetches whole chunks.
  */
 import type { ArchipelagoError, Generation } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
@@ -19,14 +20,26 @@ import {
 import { type Policy, readPolicy } from './admission.ts';
 import type { HitRequest } from './hits.ts';
 import type { Scope } from './scope.ts';
+import { isAligned, narrow, releaseWidened, widen } from './widened-read.ts';
 
 export const ALL_CHUNKS = Number.POSITIVE_INFINITY;
+
+/** Data that the store has returned or accepted. The cache keeps only whole chunks. */
+export interface Fill {
+  readonly name: ObjectName;
+  readonly scope: Scope;
+  readonly ranges: readonly ObjectRange[];
+  readonly policy: Policy;
+  readonly isChange: boolean;
+  readonly credits: number;
+}
 
 /** The part of the cache that handles use. */
 export interface ChunkCache {
   read(request: HitRequest): 'hit' | 'pending' | 'miss';
-  /** Caches the whole chunks of the ranges that are absent or old. */
-  fill(name: ObjectName, scope: Scope, ranges: readonly ObjectRange[], policy: Policy): void;
+  fill(fill: Fill): void;
+  /** Returns the credits that all chunks from `first` to `end`, exclusive, have at least. */
+  creditsOf(name: ObjectName, scope: Scope, first: number, end: number): number;
   drop(name: ObjectName, first: number, end: number): void;
   count(isHit: boolean): void;
   release(object: OpenObject): void;
@@ -68,15 +81,16 @@ export class OpenObject implements ObjectName {
 }
 
 /** A read or a change in flight, on the chunks from `first` to `end`, exclusive. */
-class Operation implements StoreWaiter {
+class Operation implements StoreWaiter, Fill {
   readonly name: OpenObject;
   readonly scope: Scope;
   /** The data that may enter the cache. */
-  readonly ranges: readonly ObjectRange[];
+  ranges: readonly ObjectRange[];
   readonly first: number;
   readonly end: number;
   readonly isChange: boolean = true;
   policy: Policy;
+  credits = 0;
   protected readonly waiter: StoreWaiter;
 
   constructor(handle: Handle, ranges: readonly ObjectRange[], extent: Extent, policy: Policy, waiter: StoreWaiter) {
@@ -101,17 +115,18 @@ class Operation implements StoreWaiter {
   }
 
   protected finish(error: ArchipelagoError | null): void {
-    const { name, scope, ranges, policy } = this;
-    name.end(this);
-    if (error === null && policy !== 'never') name.cache.fill(name, scope, ranges, policy);
+    this.name.end(this);
+    if (error === null && this.policy !== 'never') this.name.cache.fill(this);
   }
 }
 
 class Read extends Operation implements HitRequest {
   override readonly isChange = false;
-  hasOldChunk = false;
+  override credits = 1;
   whenStoreRead: (() => void) | null = null;
   private readonly stored: BlockObject;
+  /** The caller's ranges, while `ranges` has the whole chunks around them. */
+  private requested: readonly ObjectRange[] | null = null;
 
   constructor(handle: Handle, ranges: readonly ObjectRange[], policy: Policy, waiter: StoreWaiter) {
     super(handle, ranges, extentOf(ranges), policy, waiter);
@@ -137,15 +152,21 @@ class Read extends Operation implements HitRequest {
   protected override finish(error: ArchipelagoError | null): void {
     this.whenStoreRead?.();
     super.finish(error);
+    if (this.requested === null) return;
+    if (error === null) narrow(this.ranges, this.requested);
+    releaseWidened(this.ranges);
   }
 
   private finishHit(): void {
     this.name.cache.count(true);
-    if (this.policy !== 'never') this.policy = this.hasOldChunk ? 'always' : 'never';
-    this.finish(null);
+    this.name.end(this);
   }
 
   private readStore(): boolean {
+    if (this.policy !== 'never' && !this.ranges.every(isAligned)) {
+      this.requested = this.ranges;
+      this.ranges = widen(this.ranges);
+    }
     const { stored, ranges } = this;
     const { offset, bytes } = ranges[0]!;
     this.name.cache.count(false);
@@ -253,6 +274,9 @@ export class DiskCachedWritableObject extends DiskCachedObject<WritableBlockObje
   private begin(extent: Extent, ranges: readonly ObjectRange[], waiter: StoreWaiter): Operation {
     const policy = ranges.length === 0 || this.isScan(ranges, waiter) ? 'never' : 'always';
     const change = new Operation(this, ranges, extent, policy, waiter);
+    // New data in a place that is read will probably be read too. Each write uses up a credit, in case it is not.
+    if (policy !== 'never')
+      change.credits = Math.max(0, this.object.cache.creditsOf(this, this.scope, change.first, change.end) - 1);
     this.object.begin(change);
     return change;
   }

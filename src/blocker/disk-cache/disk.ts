@@ -18,6 +18,11 @@ const PRIVATE_DIRECTORY = 0o700;
 
 export type ReadDone = (error: Error | null, count: number) => void;
 
+/** Takes the arguments of a `ReadDone`, and the length of its read. */
+export function readProblem(error: Error | null, count: number, length: number): string | null {
+  return error?.message ?? (count < length ? 'a file is truncated' : null);
+}
+
 /** The chunks of one segment. Buffers are page-aligned, and positions and lengths are multiples of a chunk. */
 export interface SegmentFile {
   /** Never calls `done` before it has returned. */

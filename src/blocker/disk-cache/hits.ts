@@ -5,7 +5,8 @@
 import { BufferPool, type Clock, crc32, pageAlignedBytes, TokenBucket } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
 import type { ObjectName, ObjectRange } from '../store.ts';
-import type { ReadDone } from './disk.ts';
+import type { Policy } from './admission.ts';
+import { type ReadDone, readProblem } from './disk.ts';
 import type { CacheMonitor } from './monitor.ts';
 import { DiskPace } from './pace.ts';
 import type { Scope } from './scope.ts';
@@ -31,8 +32,8 @@ export interface HitRequest {
   readonly name: ObjectName;
   readonly scope: Scope;
   readonly ranges: readonly ObjectRange[];
-  /** Set if a chunk will be evicted soon. */
-  hasOldChunk: boolean;
+  /** A hit with the policy 'never' earns its chunks no credit. */
+  readonly policy: Policy;
   /** Set with a miss. It must be called when the store has completed the read. */
   whenStoreRead: (() => void) | null;
   /** Called once if `read` has returned 'pending'. Unless the outcome is 'hit', the ranges are unchanged. */
@@ -81,6 +82,7 @@ export class Hits {
     if (pieces > MAX_PIECES || this.diskReads + pieces > MAX_DISK_READS) return 'miss';
     request.whenStoreRead = this.pace.divert(startedMs);
     if (request.whenStoreRead !== null) return 'miss';
+    if (request.policy !== 'never') for (const slot of slots) ring.table.addCredit(slot);
     const buffer = this.buffers.take(slots.length * CHUNK_BYTES);
     const checksums = slots.map((slot) => ring.table.checksums[slot]!);
     const hit: Hit = { request, buffer, checksums, startedMs, pieces: 0, sweeps: 0, problem: null };
@@ -108,8 +110,7 @@ export class Hits {
       }
       while (slots[end] === slot + end - at && slots[end]! < segment.firstSlot + segment.writtenSlots) end++;
       const length = (end - at) * CHUNK_BYTES;
-      const done: ReadDone = (error, count) =>
-        this.pieceDone(hit, error?.message ?? (count < length ? 'a file is truncated' : null));
+      const done: ReadDone = (error, count) => this.pieceDone(hit, readProblem(error, count, length));
       hit.pieces++;
       this.diskReads++;
       segment.file!.read(hit.buffer, at * CHUNK_BYTES, length, (slot - segment.firstSlot) * CHUNK_BYTES, done);
@@ -166,7 +167,6 @@ function locate(ring: SegmentRing, request: HitRequest): number[] | null {
     for (let chunk = Math.floor(offset / CHUNK_BYTES); chunk * CHUNK_BYTES < offset + bytes.byteLength; chunk++) {
       const slot = ring.locate(request.name, chunk, request.scope);
       if (slot === NO_SLOT) return null;
-      request.hasOldChunk ||= ring.isOld(slot);
       slots.push(slot);
     }
   }

@@ -1,11 +1,16 @@
-/** Keeps the files of the disk cache in step with its ring: loads, writes and removes segments, and saves indexes. */
-import { type Clock, TokenBucket } from '../../base/index.ts';
+/**
+ * Keeps the files of the disk cache in step with its ring: loads, writes and removes segments, reads the chunks that an
+ * eviction moves, and saves indexes.
+ */
+import { type Clock, pageAlignedBytes, TokenBucket } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
-import type { CacheDisk, SegmentFile } from './disk.ts';
+import type { CacheAdmission } from './admission.ts';
+import { type CacheDisk, readProblem, type SegmentFile } from './disk.ts';
+import { Eviction, type Move } from './eviction.ts';
 import { checkIndex, indexBytes } from './index-file.ts';
 import type { CacheMonitor } from './monitor.ts';
 import type { Segment } from './segment.ts';
-import type { SegmentRing } from './segment-ring.ts';
+import { BATCH_SLOTS, type SegmentRing } from './segment-ring.ts';
 
 /** The cache may share its file system with the Raft log, or land on the root file system if a mount is missing. */
 const FREE_SHARE = 1 / 20;
@@ -18,6 +23,7 @@ export interface SegmentFilesOptions {
   readonly ring: SegmentRing;
   readonly disk: CacheDisk;
   readonly monitor: CacheMonitor;
+  readonly admission: CacheAdmission;
   readonly clock: Clock;
   /** Returns the stamp of new indexes, or null if none may be saved. */
   readonly stamp: () => string | null;
@@ -30,12 +36,19 @@ export class SegmentFiles {
   private readonly indexBudget = new TokenBucket(INDEX_BYTES_PER_SECOND, INDEX_BURST_MS);
   /** One task at a time uses the disk, so that none finds a file removed by another. */
   private lastTask: Promise<void> = Promise.resolve();
+  private readonly eviction: Eviction;
+  private readonly moveBuffer = pageAlignedBytes(BATCH_SLOTS * CHUNK_BYTES);
   private isWriteQueued = false;
+  private isMoveQueued = false;
   private isClosed = false;
 
   constructor(options: SegmentFilesOptions) {
     this.options = options;
-    options.ring.onBatch = () => this.queueWrite();
+    this.eviction = new Eviction(options.ring);
+    options.ring.onChange = () => {
+      this.queueWrite();
+      this.queueMove();
+    };
   }
 
   /** Keeps the segments whose indexes have the stamp of `loadedStamp`, and then lets the ring accept chunks. */
@@ -45,7 +58,8 @@ export class SegmentFiles {
       const numbers = await monitor.watch(disk.list());
       for (const [place, number] of numbers.entries()) {
         if (this.isClosed) return;
-        const fits = numbers.length - place <= ring.geometry.frames;
+        // One frame stays free for the moves.
+        const fits = numbers.length - place < ring.geometry.frames;
         try {
           if (fits && (await monitor.watch(this.load(number, loadedStamp)))) continue;
         } catch (error) {
@@ -55,13 +69,14 @@ export class SegmentFiles {
         await monitor.watch(disk.remove(number));
       }
       if (!this.isClosed) ring.nextNumber = (numbers.at(-1) ?? 0) + 1;
+      this.queueMove();
     });
   }
 
-  /** Writes the open batch and outdated indexes, and checks the directory. `isFinal` lifts the rate limit. */
+  /** Writes the open batches and outdated indexes, and checks the directory. `isFinal` lifts the rate limit. */
   async maintain(isFinal = false): Promise<void> {
     const { ring, disk, monitor, clock } = this.options;
-    ring.endBatch();
+    ring.endBatches();
     await this.inTurn(async () => {
       const segment = ring.segments().findLast(({ file }) => file !== null);
       if (segment === undefined) return;
@@ -110,6 +125,7 @@ export class SegmentFiles {
       // Later batches wait for their own turn, so that constant fills do not starve the indexes.
       for (let count = this.options.ring.batches.length; count > 0 && !this.isClosed; count--)
         await this.options.monitor.watch(this.writeBatch());
+      this.queueMove();
     });
   }
 
@@ -121,7 +137,36 @@ export class SegmentFiles {
     segment.file ??= await this.create(segment);
     await segment.file.write(buffer.subarray(0, slots * CHUNK_BYTES), (firstSlot - segment.firstSlot) * CHUNK_BYTES);
     monitor.writtenBytes += slots * CHUNK_BYTES;
-    ring.batchWritten();
+    ring.batchWritten(batch);
+  }
+
+  /** A move that is refused starts again after the next batch or maintenance. */
+  private queueMove(): void {
+    if (this.options.ring.nextNumber === null || this.eviction.advance() === null || this.isMoveQueued) return;
+    this.isMoveQueued = true;
+    void this.inTurn(async () => {
+      const move = this.eviction.advance();
+      const mayContinue = move === null || (await this.options.monitor.watch(this.move(move)));
+      this.isMoveQueued = false;
+      if (mayContinue) this.queueMove();
+    });
+  }
+
+  private async move(move: Move): Promise<boolean> {
+    const { monitor, admission } = this.options;
+    const { segment, firstSlot, slots } = move;
+    const buffer = this.moveBuffer;
+    const length = slots * CHUNK_BYTES;
+    const problem = await new Promise<string | null>((resolve) =>
+      segment.file!.read(buffer, 0, length, (firstSlot - segment.firstSlot) * CHUNK_BYTES, (error, count) =>
+        resolve(readProblem(error, count, length)),
+      ),
+    );
+    if (this.isClosed) return false;
+    if (problem === null) return this.eviction.complete(move, buffer, () => admission.takeChunk(false));
+    monitor.fail(problem);
+    this.eviction.abandon(move);
+    return true;
   }
 
   private async create(segment: Segment): Promise<SegmentFile> {
@@ -130,18 +175,18 @@ export class SegmentFiles {
     return disk.create(segment.number);
   }
 
-  /** Evicts further segments if other files have taken the cache's space. Throws if only the newest one is left. */
+  /** Evicts further segments if other files have taken the cache's space. Throws if only one is left. */
   private async makeSpace(neededBytes: number): Promise<void> {
     const { ring, disk, monitor } = this.options;
     for (;;) {
       await this.removeEvicted();
       const { totalBytes, freeBytes } = await disk.space();
       if (freeBytes >= Math.min(totalBytes * FREE_SHARE, MAX_KEPT_FREE_BYTES) + neededBytes) return;
-      const [oldest, next] = ring.segments();
-      if (oldest === undefined || next === undefined || oldest.batches.length > 0)
-        throw new Error('its file system is full');
+      const segments = ring.segments();
+      const victim = segments.find(({ batches }) => batches.length === 0);
+      if (victim === undefined || segments.length === 1) throw new Error('its file system is full');
       monitor.report('its file system has too little free space for the configured size');
-      ring.evict(oldest);
+      ring.evict(victim);
     }
   }
 

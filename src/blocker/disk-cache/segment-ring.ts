@@ -1,8 +1,8 @@
 /**
- * The content of the disk cache, as far as it is in memory: a ring of segments, and the table of their chunks. New
- * chunks are appended to the newest segment, and a new segment evicts the oldest. It does no I/O.
+ * The content of the disk cache, as far as it is in memory: two queues of segments, and the table of their chunks. A
+ * chunk is appended to the newest segment of its queue. `Eviction` frees the frames for new segments. It does no I/O.
  */
-import { BufferPool, crc32, pageAlignedBytes } from '../../base/index.ts';
+import { assert, BufferPool, crc32, pageAlignedBytes } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
 import type { ObjectName } from '../store.ts';
 import { encodeIndex, loadIndex } from './index-file.ts';
@@ -10,35 +10,48 @@ import { type Scope, SHARED } from './scope.ts';
 import { type Batch, type Geometry, Segment } from './segment.ts';
 import { NO_SLOT, type SlotTable } from './slot-table.ts';
 
-const BATCH_SLOTS = 256;
+export const BATCH_SLOTS = 256;
 /** Further chunks are not cached, so that no read or write waits for the disk. */
 const MAX_BATCHES = 16;
-/** A hit in this oldest part of the ring is appended again, so that it survives the eviction. */
-const OLD_SHARE = 1 / 4;
+
+export class Queue {
+  /** Oldest first. */
+  readonly segments: Segment[] = [];
+  filling: Segment | null = null;
+  openBatch: Batch | null = null;
+}
 
 export class SegmentRing {
   readonly geometry: Geometry;
   readonly table: SlotTable;
+  /** The chunks that reads have fetched, and those that an eviction has moved. */
+  readonly main = new Queue();
+  /** The chunks that writes have cached. */
+  readonly probation = new Queue();
   /** The batches that are not written yet, oldest first. */
   readonly batches: Batch[] = [];
   /** The evicted segments whose files may still exist. */
   readonly evicted: Segment[] = [];
   usedSlots = 0;
-  /** The name of the next segment. Null while the ring accepts no chunks. */
+  /** The space in the main queue that only moves may use. */
+  reservedSlots: number;
+  /** The name of the next segment. Null while the queues accept no chunks. */
   nextNumber: number | null = null;
-  /** Called when a batch accepts no more chunks. */
-  onBatch: () => void = () => undefined;
+  /** Called when a batch accepts no more chunks, and when a segment has taken a frame. */
+  onChange: () => void = () => undefined;
   private readonly frames: (Segment | null)[];
   private readonly buffers = new BufferPool(MAX_BATCHES * BATCH_SLOTS * CHUNK_BYTES, pageAlignedBytes);
-  private newestFrame = -1;
-  private filling: Segment | null = null;
-  private openBatch: Batch | null = null;
 
-  /** The table may have the entries of an earlier ring, unless this one loads segments. */
+  /** The table may have the entries of earlier queues, unless these load segments. */
   constructor(geometry: Geometry, table: SlotTable) {
     this.geometry = geometry;
     this.table = table;
     this.frames = new Array<Segment | null>(geometry.frames).fill(null);
+    this.reservedSlots = geometry.segmentSlots;
+  }
+
+  get freeFrames(): number {
+    return this.geometry.frames - this.main.segments.length - this.probation.segments.length;
   }
 
   /** Returns the slot of a chunk that the scope may read, or `NO_SLOT`. */
@@ -54,51 +67,57 @@ export class SegmentRing {
     return this.frames[Math.floor(slot / this.geometry.segmentSlots)] ?? null;
   }
 
-  isOld(slot: number): boolean {
-    const { frames, segmentSlots } = this.geometry;
-    const age = (this.newestFrame - Math.floor(slot / segmentSlots) + frames) % frames;
-    return age >= frames * (1 - OLD_SHARE);
+  /** Returns false if another chunk in the queue would take the space that is reserved for moves. */
+  hasSpace(queue: Queue): boolean {
+    const { segmentSlots } = this.geometry;
+    const { filling } = this.main;
+    const mainSlots = this.freeFrames * segmentSlots + (filling === null ? 0 : segmentSlots - filling.slots);
+    if (queue === this.main) return mainSlots > this.reservedSlots;
+    return queue.filling !== null || mainSlots - segmentSlots >= this.reservedSlots;
   }
 
-  /** Copies one chunk into the cache. Returns false if the cache accepts none at present. */
-  append(name: ObjectName, chunk: number, scope: Scope, bytes: Uint8Array): boolean {
-    const batch = this.openBatch ?? this.beginBatch();
-    if (batch === null) return false;
-    const { segment, buffer } = batch;
-    buffer.set(bytes, batch.slots++ * CHUNK_BYTES);
-    this.table.set(segment.firstSlot + segment.slots++, name, chunk, crc32(bytes), segment.placeOf(scope));
-    this.usedSlots++;
-    if (segment.slots === this.geometry.segmentSlots) this.filling = null;
-    if (this.filling === null || batch.slots === BATCH_SLOTS) this.endBatch();
-    return true;
+  /** Copies one chunk into a queue that `hasSpace`. Returns false if the queue accepts none at present. */
+  append(queue: Queue, name: ObjectName, chunk: number, scope: Scope, bytes: Uint8Array, credits: number): boolean {
+    return this.put(queue, name, chunk, scope, bytes, crc32(bytes), credits);
   }
 
-  endBatch(): void {
-    this.openBatch = null;
-    this.onBatch();
+  /**
+   * Appends the chunk in a slot to the main queue. It keeps its scope, and its checksum, so that a hit detects any
+   * damage in `bytes`. Returns false if the queue accepts none at present.
+   */
+  move(slot: number, bytes: Uint8Array, credits: number): boolean {
+    const { table } = this;
+    const scope = this.segmentOf(slot)!.scopes[table.scopes[slot]!]!;
+    return this.put(this.main, table.nameOf(slot), table.chunks[slot]!, scope, bytes, table.checksums[slot]!, credits);
   }
 
-  /** Returns the oldest batch, unless it still accepts chunks. */
+  endBatches(): void {
+    this.main.openBatch = this.probation.openBatch = null;
+    this.onChange();
+  }
+
+  /** Returns the oldest batch that accepts no more chunks. */
   nextBatch(): Batch | null {
-    return this.batches[0] === this.openBatch ? null : (this.batches[0] ?? null);
+    return this.batches.find((batch) => batch !== this.main.openBatch && batch !== this.probation.openBatch) ?? null;
   }
 
-  /** Must follow the write of `nextBatch`. */
-  batchWritten(): void {
-    const { segment, slots, buffer } = this.batches.shift()!;
+  batchWritten(batch: Batch): void {
+    const { segment, slots, buffer } = batch;
+    this.batches.splice(this.batches.indexOf(batch), 1);
     segment.batches.shift();
     segment.writtenSlots += slots;
     segment.needsIndex = true;
     this.buffers.release(buffer);
   }
 
-  /** Adds a segment of an earlier process, which must be newer than the others. */
+  /** Adds a segment of an earlier process, which must be newer than the others. Its chunks count as read once. */
   load(number: number, slots: number, index: Uint8Array): Segment {
-    const segment = this.addSegment(number);
+    const segment = this.addSegment(this.main, number);
     segment.placeOf(SHARED);
     segment.slots = segment.writtenSlots = slots;
     this.usedSlots += slots;
     loadIndex(index, this.table, segment.firstSlot);
+    this.table.credits.fill(1, segment.firstSlot, segment.firstSlot + slots);
     return segment;
   }
 
@@ -109,40 +128,61 @@ export class SegmentRing {
     return encodeIndex(stamp, table, { first: firstSlot, length: writtenSlots }, isShared);
   }
 
-  /** Oldest first. */
+  /** The least valuable first. */
   segments(): Segment[] {
-    const next = this.newestFrame + 1;
-    return [...this.frames.slice(next), ...this.frames.slice(0, next)].filter((segment) => segment !== null);
+    return [...this.probation.segments, ...this.main.segments];
   }
 
+  /** The segment must have no batches. */
   evict(segment: Segment): void {
+    const queue = this.main.segments.includes(segment) ? this.main : this.probation;
+    queue.segments.splice(queue.segments.indexOf(segment), 1);
+    if (queue.filling === segment) queue.filling = null;
     this.frames[segment.firstSlot / this.geometry.segmentSlots] = null;
     this.usedSlots -= segment.slots;
     this.evicted.push(segment);
   }
 
-  private beginBatch(): Batch | null {
+  private put(
+    queue: Queue,
+    name: ObjectName,
+    chunk: number,
+    scope: Scope,
+    bytes: Uint8Array,
+    checksum: number,
+    credits: number,
+  ): boolean {
+    const batch = queue.openBatch ?? this.beginBatch(queue);
+    if (batch === null) return false;
+    const { segment, buffer } = batch;
+    const slot = segment.firstSlot + segment.slots++;
+    buffer.set(bytes, batch.slots++ * CHUNK_BYTES);
+    this.table.set(slot, name, chunk, checksum, segment.placeOf(scope));
+    this.table.credits[slot] = credits;
+    this.usedSlots++;
+    if (segment.slots === this.geometry.segmentSlots) queue.filling = null;
+    if (queue.filling === null || batch.slots === BATCH_SLOTS) queue.openBatch = null;
+    if (queue.openBatch === null || segment.slots === 1) this.onChange();
+    return true;
+  }
+
+  private beginBatch(queue: Queue): Batch | null {
     if (this.nextNumber === null || this.batches.length === MAX_BATCHES) return null;
-    if (this.filling === null && this.frames[this.nextFrame()]?.batches.length) return null;
-    this.filling ??= this.addSegment(this.nextNumber++);
-    const segment = this.filling;
+    queue.filling ??= this.addSegment(queue, this.nextNumber++);
+    const segment = queue.filling;
     const buffer = this.buffers.take(Math.min(BATCH_SLOTS, this.geometry.segmentSlots) * CHUNK_BYTES);
-    this.openBatch = { segment, firstSlot: segment.firstSlot + segment.slots, buffer, slots: 0 };
-    segment.batches.push(this.openBatch);
-    this.batches.push(this.openBatch);
-    return this.openBatch;
+    queue.openBatch = { segment, firstSlot: segment.firstSlot + segment.slots, buffer, slots: 0 };
+    segment.batches.push(queue.openBatch);
+    this.batches.push(queue.openBatch);
+    return queue.openBatch;
   }
 
-  private addSegment(number: number): Segment {
-    this.newestFrame = this.nextFrame();
-    const oldest = this.frames[this.newestFrame];
-    if (oldest) this.evict(oldest);
-    const segment = new Segment(number, this.newestFrame * this.geometry.segmentSlots);
-    this.frames[this.newestFrame] = segment;
+  private addSegment(queue: Queue, number: number): Segment {
+    const frame = this.frames.indexOf(null);
+    assert(frame >= 0, 'a new segment has a free frame');
+    const segment = new Segment(number, frame * this.geometry.segmentSlots);
+    this.frames[frame] = segment;
+    queue.segments.push(segment);
     return segment;
-  }
-
-  private nextFrame(): number {
-    return (this.newestFrame + 1) % this.geometry.frames;
   }
 }

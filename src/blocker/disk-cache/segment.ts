@@ -42,6 +42,8 @@ export class Segment {
   readonly scopes: Scope[] = [];
   /** True if the index file may lack immutable chunks, or may have an outdated stamp. */
   needsIndex = false;
+  /** True if the table may have private chunks of a closed scope. */
+  needsSweep = false;
   private readonly places = new Map<Scope, number>();
 
   constructor(number: number, firstSlot: number) {

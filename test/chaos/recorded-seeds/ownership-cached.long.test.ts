@@ -12,6 +12,8 @@ itReaches(OWNERSHIP_CACHED, 30, [
   'damagedCacheReads',
   'cacheEvictions',
   'cacheDrops',
+  'movedChunks',
+  'widenedReads',
   'storeErrors',
   'migrations',
 ]);

@@ -4,6 +4,7 @@ import type { HitRequest } from '../../../../src/blocker/disk-cache/hits.ts';
 import { SHARED } from '../../../../src/blocker/disk-cache/scope.ts';
 import type { Segment } from '../../../../src/blocker/disk-cache/segment.ts';
 import type { SegmentRing } from '../../../../src/blocker/disk-cache/segment-ring.ts';
+import { isAligned } from '../../../../src/blocker/disk-cache/widened-read.ts';
 import type { DiskCache } from '../../../../src/blocker/index.ts';
 import { wrap } from '../bugs/bug.ts';
 
@@ -32,6 +33,8 @@ export class CacheWatch {
     damagedCacheReads: 0,
     cacheEvictions: 0,
     cacheDrops: 0,
+    movedChunks: 0,
+    widenedReads: 0,
   };
   private readonly loaded = new WeakSet<Segment>();
 
@@ -42,6 +45,10 @@ export class CacheWatch {
         const segment = load(...parameters);
         this.loaded.add(segment);
         return segment;
+      });
+      wrap(ring, 'move', (move) => (...parameters) => {
+        counts.movedChunks++;
+        return move(...parameters);
       });
       wrap(ring, 'evict', (evict) => (segment) => {
         counts.cacheEvictions++;
@@ -54,6 +61,7 @@ export class CacheWatch {
     });
     wrap(cache, 'read', (read) => (request) => {
       const outcome = read(request);
+      if (outcome === 'miss' && request.policy !== 'never' && !request.ranges.every(isAligned)) counts.widenedReads++;
       if (outcome === 'miss') return outcome;
       const kind = this.classify(cache['content']!.ring, request);
       if (outcome === 'hit') counts[kind]++;

@@ -91,7 +91,7 @@ export function forCaching(setting: Setting, random: Prng): Setting {
   return {
     ...setting,
     // The first evicts constantly, and the last has several chunks in each file.
-    cacheBytes: [48 << 10, 256 << 10, 1 << 20][random.below(3)] as number,
+    cacheBytes: [28 << 10, 256 << 10, 1 << 20][random.below(3)] as number,
     fence: 'guard',
     faultsMs: Math.min(faultsMs, 6_000),
     storeMs: Math.min(storeMs, 2),

@@ -1,10 +1,10 @@
 /** Bugs that each break one rule of the disk cache (ADR 61). */
-import { crc32 } from '../../../../../src/base/index.ts';
+import { crc32, type Generation } from '../../../../../src/base/index.ts';
 import { CHUNK_BYTES } from '../../../../../src/blocker/chunk-table.ts';
 import { ALL_CHUNKS, type OpenObject } from '../../../../../src/blocker/disk-cache/cached-object.ts';
 import type { Hits } from '../../../../../src/blocker/disk-cache/hits.ts';
 import { encodeIndex } from '../../../../../src/blocker/disk-cache/index-file.ts';
-import type { Scope } from '../../../../../src/blocker/disk-cache/scope.ts';
+import { type Scope, SHARED } from '../../../../../src/blocker/disk-cache/scope.ts';
 import type { DiskCache } from '../../../../../src/blocker/index.ts';
 import { watchServed, wrap } from '../../bugs/bug.ts';
 import { watchRings } from '../cache-watch.ts';
@@ -68,7 +68,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'caches-failed-writes',
     mistake: 'the data of a write is cached although the store has refused it',
-    seed: 8,
+    seed: 9,
     caughtBy: 'reads-are-current',
     data: atBegin((operation, begin) => {
       const finish = operation['finish'].bind(operation);
@@ -77,9 +77,72 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     }),
   },
   {
+    name: 'caches-overlapped-reads',
+    mistake: 'a widened read is cached although a write has changed another part of its chunks',
+    seed: 96,
+    caughtBy: 'reads-are-current',
+    data: atBegin((operation, begin) => {
+      const { policy } = operation;
+      if (!operation.isChange) Object.defineProperty(operation, 'policy', { get: () => policy, set: () => undefined });
+      begin();
+    }),
+  },
+  {
+    name: 'move-revives-dropped-chunks',
+    mistake: 'a move appends the chunks that were present when its read started',
+    seed: 59,
+    caughtBy: 'reads-are-current',
+    data: inCache((cache) =>
+      watchRings(cache, ({ table }) => {
+        const files = cache['content']!.files;
+        const move = files['move'].bind(files);
+        const eviction = files['eviction'];
+        let generations = new Float64Array();
+        files['move'] = (started) => {
+          generations = table.generations.slice();
+          return move(started);
+        };
+        wrap(eviction, 'complete', (complete) => (started, ...rest) => {
+          const { segment, firstSlot, slots } = started;
+          for (let slot = firstSlot; slot < firstSlot + slots; slot++) {
+            if (generations[slot] === 0 || table.generations[slot] !== 0) continue;
+            const name = { generation: generations[slot] as Generation, index: table.indexes[slot]! };
+            const scope = segment.scopes[table.scopes[slot]!]!;
+            const bytes = rest[0].subarray((slot - firstSlot) * CHUNK_BYTES, (slot - firstSlot + 1) * CHUNK_BYTES);
+            if (crc32(bytes) !== table.checksums[slot]) continue;
+            const { ring } = cache['content']!;
+            if (ring.hasSpace(ring.main)) ring.append(ring.main, name, table.chunks[slot]!, scope, bytes, 1);
+          }
+          return complete(started, ...rest);
+        });
+      }),
+    ),
+  },
+  {
+    name: 'move-shares-chunks',
+    mistake: 'a moved chunk loses its scope',
+    seed: 79,
+    caughtBy: 'fixed-snapshots',
+    data: inCache((cache) =>
+      watchRings(cache, (ring) => {
+        const { table } = ring;
+        ring.move = (slot, bytes, credits) =>
+          ring['put'](
+            ring.main,
+            table.nameOf(slot),
+            table.chunks[slot]!,
+            SHARED,
+            bytes,
+            table.checksums[slot]!,
+            credits,
+          );
+      }),
+    ),
+  },
+  {
     name: 'cache-outlives-ownership',
     mistake: 'a node that regains a volume reads the private chunks of its earlier ownership',
-    seed: 9,
+    seed: 39,
     caughtBy: 'fixed-snapshots',
     data: inCache((cache) => {
       const owner = { ...cache.forOwner(), close: async () => undefined };
@@ -89,7 +152,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'shares-unconfirmed-chunks',
     mistake: 'an owner shares its chunks of a generation as soon as it has closed that in memory',
-    seed: 11,
+    seed: 89,
     caughtBy: 'fixed-snapshots',
     data: (bugTarget) =>
       watchServed(bugTarget, (served) =>
@@ -102,13 +165,13 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'immutable-handle-shares-chunks',
     mistake: 'opening an object as immutable shares the private chunks of its generation',
-    seed: 3,
+    seed: 6,
     caughtBy: 'fixed-snapshots',
     data: inCache((cache) => {
       const scopes = new Set<Scope>();
-      wrap(cache, 'fill', (fill) => (name, scope, ranges, policy) => {
-        scopes.add(scope);
-        fill(name, scope, ranges, policy);
+      wrap(cache, 'fill', (fill) => (data) => {
+        scopes.add(data.scope);
+        fill(data);
       });
       wrap(cache, 'immutableObject', (open) => (stored, isGuest) => {
         for (const scope of scopes) scope.sharedBelow = Math.max(scope.sharedBelow, stored.generation + 1);
@@ -119,7 +182,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'index-lists-private-chunks',
     mistake: 'the index files pass private chunks to the next process',
-    seed: 6,
+    seed: 9,
     caughtBy: 'flushed-survives-power-loss',
     data: inCache((cache) =>
       watchRings(cache, (ring) => {
@@ -141,7 +204,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'cache-reads-into-callers-buffer',
     mistake: "the cache disk reads into the caller's buffer, and so overwrites it after the deadline",
-    seed: 8,
+    seed: 1,
     caughtBy: 'buffers-are-released',
     data: atArrival(({ buffer, request }) => {
       const { offset, bytes } = request.ranges[0]!;
