@@ -21,7 +21,7 @@ import { CacheMonitor } from './monitor.ts';
 import { Scope, SHARED } from './scope.ts';
 import { type Geometry, geometryOf } from './segment.ts';
 import { SegmentFiles } from './segment-files.ts';
-import { SegmentRing } from './segment-ring.ts';
+import { SegmentQueues } from './segment-queues.ts';
 import { MAX_OBJECT_INDEX, NO_SLOT, SlotTable } from './slot-table.ts';
 
 const MAINTENANCE_MS = 1_000;
@@ -49,7 +49,7 @@ export interface OwnerCache {
 
 /** The cache's state from one opening of its directory to the next. */
 interface Content {
-  readonly ring: SegmentRing;
+  readonly queues: SegmentQueues;
   readonly files: SegmentFiles;
 }
 
@@ -83,7 +83,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   }
 
   setStamp(stamp: string | null): void {
-    if (stamp !== this.stamp) for (const segment of this.content?.ring.segments() ?? []) segment.needsIndex = true;
+    if (stamp !== this.stamp) for (const segment of this.content?.queues.segments() ?? []) segment.needsIndex = true;
     this.stamp = stamp;
     if (this.state === 'new') this.open();
   }
@@ -122,7 +122,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   status(): DiskCacheStatus {
     const { disk, sizeBytes } = this.options;
     const { hits, misses, writtenBytes, errors, problem } = this.monitor;
-    const usedBytes = (this.content?.ring.usedSlots ?? 0) * CHUNK_BYTES;
+    const usedBytes = (this.content?.queues.usedSlots ?? 0) * CHUNK_BYTES;
     const { hasDroppedFiles } = this;
     return {
       location: disk.location,
@@ -153,27 +153,27 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   }
 
   read(request: HitRequest): 'hit' | 'pending' | 'miss' {
-    return this.content === null || request.scope.isClosed ? 'miss' : this.hits.read(this.content.ring, request);
+    return this.content === null || request.scope.isClosed ? 'miss' : this.hits.read(this.content.queues, request);
   }
 
   fill({ name, scope, ranges, policy, isChange, credits }: Fill): void {
-    const ring = this.content?.ring;
-    if (ring === undefined || scope.isClosed) return;
-    const queue = isChange ? ring.probation : ring.main;
+    const queues = this.content?.queues;
+    if (queues === undefined || scope.isClosed) return;
+    const queue = isChange ? queues.probation : queues.main;
     for (const { offset, bytes } of ranges) {
       const first = Math.ceil(offset / CHUNK_BYTES);
       const end = Math.floor((offset + bytes.byteLength) / CHUNK_BYTES);
       if (policy === 'repeated' && !this.admission.isRepeated(name, first, end)) continue;
       for (let chunk = first; chunk < end; chunk++) {
-        const slot = ring.locate(name, chunk, scope);
+        const slot = queues.locate(name, chunk, scope);
         if (slot !== NO_SLOT) {
           if (!isChange) this.table.addCredit(slot);
           continue;
         }
         const at = chunk * CHUNK_BYTES - offset;
         // A chunk without space must leave the fill rate to the moves, which free that space.
-        if (!ring.hasSpace(queue) || !this.admission.takeChunk(isChange)) return;
-        if (!ring.append(queue, name, chunk, scope, bytes.subarray(at, at + CHUNK_BYTES), credits)) return;
+        if (!queues.hasSpace(queue) || !this.admission.takeChunk(isChange)) return;
+        if (!queues.append(queue, name, chunk, scope, bytes.subarray(at, at + CHUNK_BYTES), credits)) return;
       }
     }
   }
@@ -181,7 +181,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   creditsOf(name: ObjectName, scope: Scope, first: number, end: number): number {
     let credits = Number.POSITIVE_INFINITY;
     for (let chunk = first; chunk < end && credits > 0; chunk++) {
-      const slot = this.content?.ring.locate(name, chunk, scope) ?? NO_SLOT;
+      const slot = this.content?.queues.locate(name, chunk, scope) ?? NO_SLOT;
       credits = slot === NO_SLOT ? 0 : Math.min(credits, this.table.credits[slot]!);
     }
     return credits;
@@ -214,11 +214,11 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   private share(scope: Scope, generation: number): void {
     if (scope.isClosed || generation <= scope.sharedBelow) return;
     scope.sharedBelow = generation;
-    for (const segment of this.content?.ring.segments() ?? []) segment.needsIndex ||= segment.has(scope);
+    for (const segment of this.content?.queues.segments() ?? []) segment.needsIndex ||= segment.has(scope);
   }
 
   private closeScope(scope: Scope): Promise<void> {
-    for (const segment of this.content?.ring.segments() ?? []) segment.needsSweep ||= segment.has(scope);
+    for (const segment of this.content?.queues.segments() ?? []) segment.needsSweep ||= segment.has(scope);
     return scope.close();
   }
 
@@ -227,14 +227,14 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     const { monitor, admission } = this;
     this.state = 'running';
     this.timer?.cancel();
-    const ring = new SegmentRing(this.geometry, this.table);
+    const queues = new SegmentQueues(this.geometry, this.table);
     const failed = (error: unknown) => {
-      if (this.content?.ring !== ring) return;
+      if (this.content?.queues !== queues) return;
       monitor.fail(error);
       this.reopenAfter(SUSPENSION_MS);
     };
-    const files = new SegmentFiles({ ring, disk, monitor, admission, clock, stamp: () => this.stamp, failed });
-    this.content = { ring, files };
+    const files = new SegmentFiles({ queues, disk, monitor, admission, clock, stamp: () => this.stamp, failed });
+    this.content = { queues, files };
     void files
       .open(() => (this.mayLoad ? this.stamp : null))
       .then(() => {
@@ -259,9 +259,9 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
   /** Empties the cache at once. It opens again only once a stalled disk has responded. */
   private reopenAfter(delayMs: number): void {
     if (this.content === null) return;
-    const { ring, files } = this.content;
+    const { queues, files } = this.content;
     // A directory that was missing, as before its disk is mounted, may still have usable content.
-    this.mayLoad &&= ring.nextNumber === null && ring.usedSlots === 0;
+    this.mayLoad &&= queues.nextNumber === null && queues.usedSlots === 0;
     this.content = null;
     this.timer?.cancel();
     void files.close(!this.mayLoad).then(() => {

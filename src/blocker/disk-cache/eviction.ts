@@ -15,7 +15,7 @@
  */
 import { CHUNK_BYTES } from '../chunk-table.ts';
 import type { Segment } from './segment.ts';
-import { BATCH_SLOTS, type SegmentRing } from './segment-ring.ts';
+import { BATCH_SLOTS, type SegmentQueues } from './segment-queues.ts';
 
 /** One takes the moves, and the other takes new chunks meanwhile. */
 const FREE_FRAMES = 2;
@@ -42,29 +42,29 @@ interface Victim {
 }
 
 export class Eviction {
-  private readonly ring: SegmentRing;
+  private readonly queues: SegmentQueues;
   private victim: Victim | null = null;
 
-  constructor(ring: SegmentRing) {
-    this.ring = ring;
+  constructor(queues: SegmentQueues) {
+    this.queues = queues;
   }
 
   /** Evicts the victims that have nothing to move. Returns null if no move is needed, or none is possible yet. */
   advance(): Move | null {
     for (;;) {
       if (this.victim !== null && !this.isPresent(this.victim.segment)) this.victim = null;
-      this.victim ??= this.ring.freeFrames < FREE_FRAMES ? this.chooseVictim() : null;
-      const { victim, ring } = this;
-      ring.reservedSlots = ring.geometry.segmentSlots;
+      this.victim ??= this.queues.freeFrames < FREE_FRAMES ? this.chooseVictim() : null;
+      const { victim, queues } = this;
+      queues.reservedSlots = queues.geometry.segmentSlots;
       if (victim === null) return null;
       const { segment } = victim;
       const end = segment.firstSlot + segment.slots;
       while (victim.nextSlot < end && !this.survives(victim, victim.nextSlot)) victim.nextSlot++;
       if (victim.nextSlot === end) {
-        ring.evict(segment);
+        queues.evict(segment);
         continue;
       }
-      ring.reservedSlots = end - victim.nextSlot;
+      queues.reservedSlots = end - victim.nextSlot;
       let last = Math.min(end, victim.nextSlot + BATCH_SLOTS) - 1;
       while (!this.survives(victim, last)) last--;
       return { segment, firstSlot: victim.nextSlot, slots: last + 1 - victim.nextSlot };
@@ -76,12 +76,12 @@ export class Eviction {
    * Returns false if the main queue or `takeChunk` has refused one, which a later move then repeats.
    */
   complete({ segment, firstSlot, slots }: Move, bytes: Uint8Array, takeChunk: () => boolean): boolean {
-    const { ring } = this;
+    const { queues } = this;
     for (let at = 0; at < slots && this.victim?.segment === segment && this.isPresent(segment); at++) {
       const slot = firstSlot + at;
       if (slot < this.victim.nextSlot || !this.survives(this.victim, slot)) continue;
-      const credits = ring.table.credits[slot]! - this.victim.cost;
-      if (!takeChunk() || !ring.move(slot, bytes.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES), credits))
+      const credits = queues.table.credits[slot]! - this.victim.cost;
+      if (!takeChunk() || !queues.move(slot, bytes.subarray(at * CHUNK_BYTES, (at + 1) * CHUNK_BYTES), credits))
         return false;
     }
     return true;
@@ -90,28 +90,28 @@ export class Eviction {
   /** Drops the chunks of a move whose read has failed. */
   abandon({ segment, firstSlot, slots }: Move): void {
     if (this.isPresent(segment))
-      for (let slot = firstSlot; slot < firstSlot + slots; slot++) this.ring.table.clear(slot);
+      for (let slot = firstSlot; slot < firstSlot + slots; slot++) this.queues.table.clear(slot);
   }
 
   private isPresent(segment: Segment): boolean {
-    return this.ring.segmentOf(segment.firstSlot) === segment;
+    return this.queues.segmentOf(segment.firstSlot) === segment;
   }
 
   private survives({ cost }: Victim, slot: number): boolean {
-    const { generations, credits } = this.ring.table;
+    const { generations, credits } = this.queues.table;
     return generations[slot] !== 0 && credits[slot]! > cost;
   }
 
   /** Returns null while the victim has batches. */
   private chooseVictim(): Victim | null {
-    const { main, probation, geometry, table } = this.ring;
+    const { main, probation, geometry, table } = this.queues;
     const isComplete = (segment: Segment) =>
       segment.batches.length === 0 && segment !== main.filling && segment !== probation.filling;
     const victimOf = (segment: Segment | undefined, cost: number) =>
       segment !== undefined && isComplete(segment) ? { segment, cost, nextSlot: segment.firstSlot } : null;
     const liveSlots = ({ firstSlot }: Segment) => table.entriesOfFrame[firstSlot / geometry.segmentSlots]!;
 
-    const complete = this.ring.segments().filter(isComplete);
+    const complete = this.queues.segments().filter(isComplete);
     this.sweep(complete);
     const dead = complete.find((segment) => liveSlots(segment) === 0);
     if (dead !== undefined) return victimOf(dead, 0);
@@ -128,7 +128,7 @@ export class Eviction {
 
   /** Removes the private chunks of ownerships that have ended, so that they count as dead. */
   private sweep(segments: readonly Segment[]): void {
-    const { table } = this.ring;
+    const { table } = this.queues;
     let sweptSlots = 0;
     for (const segment of segments) {
       if (!segment.needsSweep || sweptSlots >= MAX_SWEPT_SLOTS) continue;

@@ -10,7 +10,7 @@ import { type ReadDone, readProblem } from './disk.ts';
 import type { CacheMonitor } from './monitor.ts';
 import { DiskPace } from './pace.ts';
 import type { Scope } from './scope.ts';
-import type { SegmentRing } from './segment-ring.ts';
+import type { SegmentQueues } from './segment-queues.ts';
 import { NO_SLOT } from './slot-table.ts';
 
 /** Beyond these limits, reads go to the store. */
@@ -73,20 +73,20 @@ export class Hits {
   }
 
   /** Serves all ranges of the request, or none. */
-  read(ring: SegmentRing, request: HitRequest): 'hit' | 'pending' | 'miss' {
+  read(queues: SegmentQueues, request: HitRequest): 'hit' | 'pending' | 'miss' {
     const startedMs = this.clock.nowMs();
     if (this.lateHits > 0 || startedMs < this.restUntilMs || this.pace.isResting(startedMs)) return 'miss';
-    const slots = locate(ring, request);
+    const slots = locate(queues, request);
     if (slots === null || this.bufferBytes + slots.length * CHUNK_BYTES > MAX_BUFFER_BYTES) return 'miss';
     const pieces = countRuns(slots);
     if (pieces > MAX_PIECES || this.diskReads + pieces > MAX_DISK_READS) return 'miss';
     request.whenStoreRead = this.pace.divert(startedMs);
     if (request.whenStoreRead !== null) return 'miss';
-    if (request.policy !== 'never') for (const slot of slots) ring.table.addCredit(slot);
+    if (request.policy !== 'never') for (const slot of slots) queues.table.addCredit(slot);
     const buffer = this.buffers.take(slots.length * CHUNK_BYTES);
-    const checksums = slots.map((slot) => ring.table.checksums[slot]!);
+    const checksums = slots.map((slot) => queues.table.checksums[slot]!);
     const hit: Hit = { request, buffer, checksums, startedMs, pieces: 0, sweeps: 0, problem: null };
-    this.fetch(ring, slots, hit);
+    this.fetch(queues, slots, hit);
     if (hit.pieces === 0) {
       copyOut(buffer, request.ranges);
       this.buffers.release(buffer);
@@ -99,10 +99,10 @@ export class Hits {
   }
 
   /** Copies the chunks that are still in memory, and reads each run of the others. */
-  private fetch(ring: SegmentRing, slots: readonly number[], hit: Hit): void {
+  private fetch(queues: SegmentQueues, slots: readonly number[], hit: Hit): void {
     for (let at = 0, end = 1; at < slots.length; at = end++) {
       const slot = slots[at]!;
-      const segment = ring.segmentOf(slot)!;
+      const segment = queues.segmentOf(slot)!;
       const pending = segment.pendingChunk(slot);
       if (pending !== null) {
         hit.buffer.set(pending, at * CHUNK_BYTES);
@@ -161,11 +161,11 @@ export class Hits {
 }
 
 /** Returns the slots of all chunks that the ranges touch, or null if one is missing. */
-function locate(ring: SegmentRing, request: HitRequest): number[] | null {
+function locate(queues: SegmentQueues, request: HitRequest): number[] | null {
   const slots: number[] = [];
   for (const { offset, bytes } of request.ranges) {
     for (let chunk = Math.floor(offset / CHUNK_BYTES); chunk * CHUNK_BYTES < offset + bytes.byteLength; chunk++) {
-      const slot = ring.locate(request.name, chunk, request.scope);
+      const slot = queues.locate(request.name, chunk, request.scope);
       if (slot === NO_SLOT) return null;
       slots.push(slot);
     }

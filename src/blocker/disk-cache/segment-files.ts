@@ -1,6 +1,6 @@
 /**
- * Keeps the files of the disk cache in step with its ring: loads, writes and removes segments, reads the chunks that an
- * eviction moves, and saves indexes.
+ * Keeps the files of the disk cache in step with its queues: loads, writes and removes segments, reads the chunks that
+ * an eviction moves, and saves indexes.
  */
 import { type Clock, pageAlignedBytes, TokenBucket } from '../../base/index.ts';
 import { CHUNK_BYTES } from '../chunk-table.ts';
@@ -10,7 +10,7 @@ import { Eviction, type Move } from './eviction.ts';
 import { checkIndex, indexBytes } from './index-file.ts';
 import type { CacheMonitor } from './monitor.ts';
 import type { Segment } from './segment.ts';
-import { BATCH_SLOTS, type SegmentRing } from './segment-ring.ts';
+import { BATCH_SLOTS, type SegmentQueues } from './segment-queues.ts';
 
 /** The cache may share its file system with the Raft log, or land on the root file system if a mount is missing. */
 const FREE_SHARE = 1 / 20;
@@ -20,7 +20,7 @@ const INDEX_BYTES_PER_SECOND = 2 << 20;
 const INDEX_BURST_MS = 8_000;
 
 export interface SegmentFilesOptions {
-  readonly ring: SegmentRing;
+  readonly queues: SegmentQueues;
   readonly disk: CacheDisk;
   readonly monitor: CacheMonitor;
   readonly admission: CacheAdmission;
@@ -44,22 +44,22 @@ export class SegmentFiles {
 
   constructor(options: SegmentFilesOptions) {
     this.options = options;
-    this.eviction = new Eviction(options.ring);
-    options.ring.onChange = () => {
+    this.eviction = new Eviction(options.queues);
+    options.queues.onChange = () => {
       this.queueWrite();
       this.queueMove();
     };
   }
 
-  /** Keeps the segments whose indexes have the stamp of `loadedStamp`, and then lets the ring accept chunks. */
+  /** Keeps the segments whose indexes have the stamp of `loadedStamp`, and then lets the queues accept chunks. */
   open(loadedStamp: () => string | null): Promise<void> {
-    const { ring, disk, monitor } = this.options;
+    const { queues, disk, monitor } = this.options;
     return this.inTurn(async () => {
       const numbers = await monitor.watch(disk.list());
       for (const [place, number] of numbers.entries()) {
         if (this.isClosed) return;
         // One frame stays free for the moves.
-        const fits = numbers.length - place < ring.geometry.frames;
+        const fits = numbers.length - place < queues.geometry.frames;
         try {
           if (fits && (await monitor.watch(this.load(number, loadedStamp)))) continue;
         } catch (error) {
@@ -68,22 +68,22 @@ export class SegmentFiles {
         }
         await monitor.watch(disk.remove(number));
       }
-      if (!this.isClosed) ring.nextNumber = (numbers.at(-1) ?? 0) + 1;
+      if (!this.isClosed) queues.nextNumber = (numbers.at(-1) ?? 0) + 1;
       this.queueMove();
     });
   }
 
   /** Writes the open batches and outdated indexes, and checks the directory. `isFinal` lifts the rate limit. */
   async maintain(isFinal = false): Promise<void> {
-    const { ring, disk, monitor, clock } = this.options;
-    ring.endBatches();
+    const { queues, disk, monitor, clock } = this.options;
+    queues.endBatches();
     await this.inTurn(async () => {
-      const segment = ring.segments().findLast(({ file }) => file !== null);
+      const segment = queues.segments().findLast(({ file }) => file !== null);
       if (segment === undefined) return;
       await monitor.watch(disk.expect(segment.number));
       await monitor.watch(this.makeSpace(0));
     });
-    for (const segment of ring.segments().reverse()) {
+    for (const segment of queues.segments().reverse()) {
       if (!segment.needsIndex) continue;
       if (!isFinal && !this.indexBudget.tryTake(indexBytes(segment.writtenSlots), clock.nowMs())) return;
       await this.inTurn(() => this.saveIndex(segment));
@@ -92,57 +92,57 @@ export class SegmentFiles {
 
   /** Waits for the operations in flight, however long the disk stalls. It never rejects. */
   async close(removesFiles: boolean): Promise<void> {
-    const { ring, disk, monitor } = this.options;
+    const { queues, disk, monitor } = this.options;
     this.isClosed = true;
-    ring.nextNumber = null;
+    queues.nextNumber = null;
     await this.lastTask;
     // Errors are harmless: the chunks have checksums, and the next opening removes the files that remain.
-    for (const { file, number } of [...ring.evicted, ...ring.segments()]) {
+    for (const { file, number } of [...queues.evicted, ...queues.segments()]) {
       if (file !== null) await Promise.allSettled([monitor.watch(file.close())]);
       if (removesFiles) await Promise.allSettled([monitor.watch(disk.remove(number))]);
     }
   }
 
   private async load(number: number, loadedStamp: () => string | null): Promise<boolean> {
-    const { ring, disk } = this.options;
+    const { queues, disk } = this.options;
     const index = loadedStamp() === null ? null : await disk.readIndex(number);
     if (index === null) return false;
     const file = await disk.open(number);
     // A healing may have arrived during the reads.
     const stamp = loadedStamp();
     const slots = stamp === null || this.isClosed ? 0 : checkIndex(index, stamp);
-    const isUsable = slots > 0 && slots <= ring.geometry.segmentSlots;
-    if (isUsable) ring.load(number, slots, index).file = file;
+    const isUsable = slots > 0 && slots <= queues.geometry.segmentSlots;
+    if (isUsable) queues.load(number, slots, index).file = file;
     else await file.close();
     return isUsable;
   }
 
   private queueWrite(): void {
-    if (this.isWriteQueued || this.options.ring.nextBatch() === null) return;
+    if (this.isWriteQueued || this.options.queues.nextBatch() === null) return;
     this.isWriteQueued = true;
     void this.inTurn(async () => {
       this.isWriteQueued = false;
       // Later batches wait for their own turn, so that constant fills do not starve the indexes.
-      for (let count = this.options.ring.batches.length; count > 0 && !this.isClosed; count--)
+      for (let count = this.options.queues.batches.length; count > 0 && !this.isClosed; count--)
         await this.options.monitor.watch(this.writeBatch());
       this.queueMove();
     });
   }
 
   private async writeBatch(): Promise<void> {
-    const { ring, monitor } = this.options;
-    const batch = ring.nextBatch();
+    const { queues, monitor } = this.options;
+    const batch = queues.nextBatch();
     if (batch === null) return;
     const { segment, firstSlot, slots, buffer } = batch;
     segment.file ??= await this.create(segment);
     await segment.file.write(buffer.subarray(0, slots * CHUNK_BYTES), (firstSlot - segment.firstSlot) * CHUNK_BYTES);
     monitor.writtenBytes += slots * CHUNK_BYTES;
-    ring.batchWritten(batch);
+    queues.batchWritten(batch);
   }
 
   /** A move that is refused starts again after the next batch or maintenance. */
   private queueMove(): void {
-    if (this.options.ring.nextNumber === null || this.eviction.advance() === null || this.isMoveQueued) return;
+    if (this.options.queues.nextNumber === null || this.eviction.advance() === null || this.isMoveQueued) return;
     this.isMoveQueued = true;
     void this.inTurn(async () => {
       const move = this.eviction.advance();
@@ -170,40 +170,40 @@ export class SegmentFiles {
   }
 
   private async create(segment: Segment): Promise<SegmentFile> {
-    const { ring, disk } = this.options;
-    await this.makeSpace(ring.geometry.segmentSlots * CHUNK_BYTES);
+    const { queues, disk } = this.options;
+    await this.makeSpace(queues.geometry.segmentSlots * CHUNK_BYTES);
     return disk.create(segment.number);
   }
 
   /** Evicts further segments if other files have taken the cache's space. Throws if only one is left. */
   private async makeSpace(neededBytes: number): Promise<void> {
-    const { ring, disk, monitor } = this.options;
+    const { queues, disk, monitor } = this.options;
     for (;;) {
       await this.removeEvicted();
       const { totalBytes, freeBytes } = await disk.space();
       if (freeBytes >= Math.min(totalBytes * FREE_SHARE, MAX_KEPT_FREE_BYTES) + neededBytes) return;
-      const segments = ring.segments();
+      const segments = queues.segments();
       const victim = segments.find(({ batches }) => batches.length === 0);
       if (victim === undefined || segments.length === 1) throw new Error('its file system is full');
       monitor.report('its file system has too little free space for the configured size');
-      ring.evict(victim);
+      queues.evict(victim);
     }
   }
 
   private async removeEvicted(): Promise<void> {
-    const { ring, disk } = this.options;
-    for (let segment = ring.evicted.shift(); segment !== undefined; segment = ring.evicted.shift()) {
+    const { queues, disk } = this.options;
+    for (let segment = queues.evicted.shift(); segment !== undefined; segment = queues.evicted.shift()) {
       await segment.file?.close();
       await disk.remove(segment.number);
     }
   }
 
   private async saveIndex(segment: Segment): Promise<void> {
-    const { ring, monitor } = this.options;
+    const { queues, monitor } = this.options;
     const stamp = this.options.stamp();
     segment.needsIndex = false;
-    if (stamp === null || segment.file === null || ring.segmentOf(segment.firstSlot) !== segment) return;
-    const index = ring.indexOf(segment, stamp);
+    if (stamp === null || segment.file === null || queues.segmentOf(segment.firstSlot) !== segment) return;
+    const index = queues.indexOf(segment, stamp);
     if (index.byteLength === indexBytes(0)) return;
     await monitor.watch(segment.file.saveIndex(index));
     monitor.writtenBytes += index.byteLength;

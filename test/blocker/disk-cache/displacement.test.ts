@@ -140,7 +140,7 @@ describe('a move', () => {
   async function move(whileMoving: (context: Awaited<ReturnType<typeof prepare>>) => unknown) {
     const context = await prepare();
     const { fixture, owner } = context;
-    const file = fixture.cache['content']!.ring.probation.segments[0]!.file!;
+    const file = fixture.cache['content']!.queues.probation.segments[0]!.file!;
     const { read } = file;
     const held: Parameters<typeof read>[] = [];
     file.read = (...parameters) => void held.push(parameters);

@@ -3,17 +3,17 @@ import { CHUNK_BYTES } from '../../../../src/blocker/chunk-table.ts';
 import type { HitRequest } from '../../../../src/blocker/disk-cache/hits.ts';
 import { SHARED } from '../../../../src/blocker/disk-cache/scope.ts';
 import type { Segment } from '../../../../src/blocker/disk-cache/segment.ts';
-import type { SegmentRing } from '../../../../src/blocker/disk-cache/segment-ring.ts';
+import type { SegmentQueues } from '../../../../src/blocker/disk-cache/segment-queues.ts';
 import { isAligned } from '../../../../src/blocker/disk-cache/widened-read.ts';
 import type { DiskCache } from '../../../../src/blocker/index.ts';
 import { wrap } from '../bugs/bug.ts';
 
-/** Calls `opened` whenever the cache starts with a new ring, before that has any chunk. */
-export function watchRings(cache: DiskCache, opened: (ring: SegmentRing) => void): void {
+/** Calls `opened` whenever the cache starts with new queues, before they have any chunk. */
+export function watchQueues(cache: DiskCache, opened: (queues: SegmentQueues) => void): void {
   const open = cache['open'].bind(cache);
   cache['open'] = () => {
     open();
-    opened(cache['content']!.ring);
+    opened(cache['content']!.queues);
   };
 }
 
@@ -40,17 +40,17 @@ export class CacheWatch {
 
   watch(cache: DiskCache): void {
     const { counts } = this;
-    watchRings(cache, (ring) => {
-      wrap(ring, 'load', (load) => (...parameters) => {
+    watchQueues(cache, (queues) => {
+      wrap(queues, 'load', (load) => (...parameters) => {
         const segment = load(...parameters);
         this.loaded.add(segment);
         return segment;
       });
-      wrap(ring, 'move', (move) => (...parameters) => {
+      wrap(queues, 'move', (move) => (...parameters) => {
         counts.movedChunks++;
         return move(...parameters);
       });
-      wrap(ring, 'evict', (evict) => (segment) => {
+      wrap(queues, 'evict', (evict) => (segment) => {
         counts.cacheEvictions++;
         evict(segment);
       });
@@ -63,7 +63,7 @@ export class CacheWatch {
       const outcome = read(request);
       if (outcome === 'miss' && request.policy !== 'never' && !request.ranges.every(isAligned)) counts.widenedReads++;
       if (outcome === 'miss') return outcome;
-      const kind = this.classify(cache['content']!.ring, request);
+      const kind = this.classify(cache['content']!.queues, request);
       if (outcome === 'hit') counts[kind]++;
       wrap(request, 'cacheDone', (cacheDone) => (end) => {
         counts[end === 'hit' ? kind : end === 'late' ? 'lateCacheReads' : 'damagedCacheReads']++;
@@ -75,10 +75,10 @@ export class CacheWatch {
   }
 
   /** Classifies a hit by its first chunk. */
-  private classify(ring: SegmentRing, { name, ranges }: HitRequest): keyof CacheWatch['counts'] {
-    const slot = ring.table.find(name, Math.floor(ranges[0]!.offset / CHUNK_BYTES));
-    const segment = ring.segmentOf(slot)!;
-    const origin = segment.scopes[ring.table.scopes[slot]!]!;
+  private classify(queues: SegmentQueues, { name, ranges }: HitRequest): keyof CacheWatch['counts'] {
+    const slot = queues.table.find(name, Math.floor(ranges[0]!.offset / CHUNK_BYTES));
+    const segment = queues.segmentOf(slot)!;
+    const origin = segment.scopes[queues.table.scopes[slot]!]!;
     if (this.loaded.has(segment)) return 'hitsAfterRestart';
     if (origin === SHARED) return 'sharedHits';
     return origin.isShared(name.generation) ? 'hitsAfterSnapshot' : 'privateHits';

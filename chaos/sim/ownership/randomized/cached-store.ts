@@ -2,7 +2,7 @@
 import { type Epoch, type Generation, type Prng, silentLog, type VolumeId } from '../../../../src/base/index.ts';
 import { CHUNK_BYTES } from '../../../../src/blocker/chunk-table.ts';
 import type { SegmentFile } from '../../../../src/blocker/disk-cache/disk.ts';
-import { BATCH_SLOTS } from '../../../../src/blocker/disk-cache/segment-ring.ts';
+import { BATCH_SLOTS } from '../../../../src/blocker/disk-cache/segment-queues.ts';
 import { type BlockObject, DiskCache, type ObjectName } from '../../../../src/blocker/index.ts';
 import { ObjectCache } from '../../../../src/blocker/object-cache.ts';
 import type { Takeover } from '../../../../src/blocker/store.ts';

@@ -7,7 +7,7 @@ import { encodeIndex } from '../../../../../src/blocker/disk-cache/index-file.ts
 import { type Scope, SHARED } from '../../../../../src/blocker/disk-cache/scope.ts';
 import type { DiskCache } from '../../../../../src/blocker/index.ts';
 import { watchServed, wrap } from '../../bugs/bug.ts';
-import { watchRings } from '../cache-watch.ts';
+import { watchQueues } from '../cache-watch.ts';
 import type { CachedStore } from '../cached-store.ts';
 import type { DataBugTarget, RandomizedBug } from './bug.ts';
 
@@ -93,7 +93,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     seed: 59,
     caughtBy: 'reads-are-current',
     data: inCache((cache) =>
-      watchRings(cache, ({ table }) => {
+      watchQueues(cache, ({ table }) => {
         const files = cache['content']!.files;
         const move = files['move'].bind(files);
         const eviction = files['eviction'];
@@ -110,8 +110,8 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
             const scope = segment.scopes[table.scopes[slot]!]!;
             const bytes = rest[0].subarray((slot - firstSlot) * CHUNK_BYTES, (slot - firstSlot + 1) * CHUNK_BYTES);
             if (crc32(bytes) !== table.checksums[slot]) continue;
-            const { ring } = cache['content']!;
-            if (ring.hasSpace(ring.main)) ring.append(ring.main, name, table.chunks[slot]!, scope, bytes, 1);
+            const { queues } = cache['content']!;
+            if (queues.hasSpace(queues.main)) queues.append(queues.main, name, table.chunks[slot]!, scope, bytes, 1);
           }
           return complete(started, ...rest);
         });
@@ -124,11 +124,11 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     seed: 79,
     caughtBy: 'fixed-snapshots',
     data: inCache((cache) =>
-      watchRings(cache, (ring) => {
-        const { table } = ring;
-        ring.move = (slot, bytes, credits) =>
-          ring['put'](
-            ring.main,
+      watchQueues(cache, (queues) => {
+        const { table } = queues;
+        queues.move = (slot, bytes, credits) =>
+          queues['put'](
+            queues.main,
             table.nameOf(slot),
             table.chunks[slot]!,
             SHARED,
@@ -185,9 +185,9 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     seed: 9,
     caughtBy: 'flushed-survives-power-loss',
     data: inCache((cache) =>
-      watchRings(cache, (ring) => {
-        ring.indexOf = ({ firstSlot, writtenSlots }, stamp) =>
-          encodeIndex(stamp, ring.table, { first: firstSlot, length: writtenSlots }, () => true);
+      watchQueues(cache, (queues) => {
+        queues.indexOf = ({ firstSlot, writtenSlots }, stamp) =>
+          encodeIndex(stamp, queues.table, { first: firstSlot, length: writtenSlots }, () => true);
       }),
     ),
   },

@@ -21,7 +21,7 @@ export class Queue {
   openBatch: Batch | null = null;
 }
 
-export class SegmentRing {
+export class SegmentQueues {
   readonly geometry: Geometry;
   readonly table: SlotTable;
   /** The chunks that reads have fetched, and those that an eviction has moved. */
