@@ -8,10 +8,12 @@ import { volumePath } from '../../chaos/process/raw-admin.ts';
 import type { StallingDisk } from '../../chaos/process/stalling-disk.ts';
 import { runFio } from '../support/fio.ts';
 import { type Disk, nbdTarget } from './backend.ts';
-import type { CacheState, FioLoad } from './loads.ts';
+import { type CacheState, DISK_CACHE_BYTES, type FioLoad } from './loads.ts';
 
 /** The cache writes its last chunks and its indexes once a second. */
 const SETTLE_MS = 2500;
+/** Larger or sequential writes would bypass the cache. */
+const REWRITES = ['--rw=randwrite', '--bs=64k', '--iodepth=16', `--io_size=${10 * DISK_CACHE_BYTES}`];
 
 export interface CachePlace {
   readonly directory: string;
@@ -33,12 +35,19 @@ export class CacheControl {
   }
 
   /** Runs `body` with the cache in the state. */
-  async inState<Result>(state: CacheState, load: FioLoad, disk: Disk, body: () => Promise<Result>): Promise<Result> {
+  async inState<Result>(
+    state: CacheState,
+    load: FioLoad,
+    disk: Disk,
+    neighbor: () => Promise<Disk>,
+    body: () => Promise<Result>,
+  ): Promise<Result> {
     if (state !== 'warm' || this.warmLoad !== load) {
       await this.cluster.admin(this.node).call('DELETE', '/v1/caches');
       if (state !== 'cold') await this.warm(load, disk);
     }
     this.warmLoad = load;
+    if (state === 'rewritten') await this.run(await neighbor(), [...REWRITES, `--size=${load.sizeBytes}`]);
     if (state === 'snapshotted') await disk.snapshot();
     if (state === 'restarted') await this.restart(disk);
     if (state === 'corrupted') for (const file of this.files()) corrupt(file);
@@ -53,8 +62,11 @@ export class CacheControl {
     return { hits: read('hits'), misses: read('misses') };
   }
 
-  private async warm({ sizeBytes, warming = [] }: FioLoad, { name }: Disk): Promise<void> {
-    const fio = ['--rw=randread', '--bs=4k', '--iodepth=32', `--size=${sizeBytes}`, ...warming];
+  private warm({ sizeBytes, warming = [] }: FioLoad, disk: Disk): Promise<void> {
+    return this.run(disk, ['--rw=randread', '--bs=4k', '--iodepth=32', `--size=${sizeBytes}`, ...warming]);
+  }
+
+  private async run({ name }: Disk, fio: readonly string[]): Promise<void> {
     await runFio(this.signal, [nbdTarget(this.cluster.uri(name, this.node))], fio);
     await sleep(SETTLE_MS, undefined, { signal: this.signal });
   }

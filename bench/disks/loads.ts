@@ -44,8 +44,19 @@ export type FixtureKind = 'file' | 'ceph' | 'ceph-uncached' | 'disk-cache' | 'fa
 
 export const DISK_CACHE_BYTES = 160 * MIB;
 
-/** The state of the disk cache when a turn starts. All but `cold` begin with a warm cache. */
-export type CacheState = 'cold' | 'warm' | 'snapshotted' | 'restarted' | 'corrupted' | 'deleted' | 'stalled';
+/**
+ * The state of the disk cache when a turn starts. All but `cold` begin with a warm cache. In `rewritten`, a neighbor
+ * has then overwritten its own disk with ten times the cache's size.
+ */
+export type CacheState =
+  | 'cold'
+  | 'warm'
+  | 'rewritten'
+  | 'snapshotted'
+  | 'restarted'
+  | 'corrupted'
+  | 'deleted'
+  | 'stalled';
 
 export interface NamedLoad {
   /** `GROUP/NAME`. */
@@ -405,6 +416,16 @@ export const LOADS: readonly Load[] = [
     name: 'cache/zipf',
     title: 'The same at depth 16',
     fio: [...io('randrw', '4k', 16), '--rwmixwrite=10', ZIPF],
+  },
+  {
+    ...CACHED,
+    name: 'cache/beside-writer',
+    title: "One pass after a neighbor has written ten times the cache's size",
+    fio: io('randread', '4k', 16),
+    length: 'once',
+    diskCache: 'rewritten',
+    peers: [],
+    target: null,
   },
   { ...AGAINST_UNCACHED, name: 'cache/cold-single-read', title: 'Cold 4 KiB random read, depth 1', length: 'once' },
   {

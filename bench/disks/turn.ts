@@ -106,7 +106,8 @@ export class TurnRunner {
       const [pid] = this.access.pids(disk);
       return { ...figures, hitRatio: hits / (hits + misses), ...(pid !== undefined && { memoryMib: pssMib(pid) }) };
     };
-    return diskCache?.inState(state, load, disk, counted) ?? counted();
+    const neighbor = async () => (await this.fixture.supply.provide(this.access, 'neighbor', load.sizeBytes)).disks[0];
+    return diskCache?.inState(state, load, disk, neighbor, counted) ?? counted();
   }
 
   /**
