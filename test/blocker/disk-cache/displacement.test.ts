@@ -66,16 +66,17 @@ describe('an idle reader', () => {
     expect(await fixture.hitRatio(object, bytes)).toBe(1);
   });
 
-  it('keeps its data beside the private data of ownerships that have ended', async () => {
-    const { fixture, readerHits } = await withReader(2 * MIB);
+  it('keeps what it has shared beside the private data of ownerships that have ended', async () => {
+    const fixture = await CacheFixture.start(CACHE_BYTES);
     const data = pattern(2, MIB);
-    await write(await fixture.own(fixture.raw), 0, data);
-    for (let round = 0; round < 8; round++) {
+    for (let index = 0; index < 8; index++) {
+      await write(await fixture.own(fixture.raw), index, data);
       const owner = await fixture.own();
-      await fixture.hitRatio(owner.object(LIVE, 0), data);
+      await fixture.hitRatio(owner.object(LIVE, index), data);
+      if (index === 0) owner.shareBelow!(LIVE + 1);
       await owner.close();
     }
-    expect(await readerHits()).toBe(1);
+    expect(await fixture.hitRatio(fixture.open(0, LIVE), data)).toBe(1);
   });
 
   it('gives way to data that is read now, however often it has read its own', async () => {
@@ -101,6 +102,26 @@ it.each([
   expect(await fixture.hitRatio(object, data)).toBe(hitRatio);
 });
 
+it('evicts dead data before written data that has no reads', async () => {
+  const fixture = await CacheFixture.start(CACHE_BYTES);
+  const owner = await fixture.own();
+  const data = pattern(1, MIB);
+  const unread = await write(owner, 0, data);
+  for (let round = 0; round < 8; round++) await write(owner, 1, data, round === 0);
+  expect(await fixture.hitRatio(unread, data)).toBe(1);
+});
+
+it('does not keep written data for the hits of a backup', async () => {
+  const fixture = await CacheFixture.start(CACHE_BYTES);
+  const owner = await fixture.own();
+  const data = pattern(1, MIB / 2);
+  const object = await write(owner, 0, data);
+  owner.shareBelow!(LIVE + 1);
+  expect(await fixture.isHit(fixture.store.immutableObject(LIVE, 0), 0, data)).toBe(true);
+  await write(owner, 1, pattern(2, 2 * CACHE_BYTES));
+  expect(await fixture.hitRatio(object, data)).toBe(0);
+});
+
 it('leaves a part of its fill rate to reads', async () => {
   const admission = new CacheAdmission(2 ** 30, (await CacheFixture.start()).clock);
   const takeAll = (isWrite: boolean) => {
@@ -115,15 +136,19 @@ it('loads files that fill all frames, as version 0.6.0 left them, and continues 
   const fixture = await CacheFixture.start(CACHE_BYTES);
   const { frames, segmentSlots } = geometryOf(CACHE_BYTES);
   const old = await fixture.image(1, frames * segmentSlots * CHUNK);
+  const sparseFrame = frames - 2;
   for (let frame = 0; frame < frames; frame++) {
     const chunks = old.bytes.slice(frame * segmentSlots * CHUNK, (frame + 1) * segmentSlots * CHUNK);
     const table = new SlotTable(segmentSlots);
     for (let slot = 0; slot < segmentSlots; slot++)
       table.set(slot, old.object, frame * segmentSlots + slot, crc32(chunks.subarray(slot * CHUNK).slice(0, CHUNK)), 0);
-    const index = encodeIndex('stamp', table, { first: 0, length: segmentSlots }, () => true);
+    const isListed = (slot: number) => frame !== sparseFrame || slot === 0;
+    const index = encodeIndex('stamp', table, { first: 0, length: segmentSlots }, isListed);
     fixture.disk.segments.set(frames - frame, { chunks, index });
   }
   await fixture.restart();
+  const movedAt = sparseFrame * segmentSlots * CHUNK;
+  expect(await fixture.isHit(fixture.open(1), movedAt, old.bytes.subarray(movedAt, movedAt + CHUNK))).toBe(true);
   expect(await fixture.hitRatio(fixture.open(1), old.bytes.subarray(0, 3.75 * MIB))).toBe(1);
   const { object, bytes } = await fixture.image(2, MIB);
   for (let round = 0; round < 2; round++) {
