@@ -15,8 +15,15 @@ export interface Disk {
   readonly reconnectSeconds?: number;
 }
 
-/** Alternatively, raw QEMU options that define a disk named `disk`. */
-export type DiskOptions = Disk | { readonly options: readonly string[] };
+/**
+ * Alternatively, raw QEMU options that define a disk named `disk`. Without `hasWriteCache`, each write is acknowledged
+ * only when it is durable.
+ */
+export type DiskOptions = Disk | { readonly options: readonly string[]; readonly hasWriteCache?: true };
+
+const WRITE_THROUGH = { device: 'virtio-blk-pci,id=virtio,write-cache=off', backend: 'virtio/virtio-backend' };
+/** QEMU would turn the write cache of a virtio disk off, because the BIOS's driver cannot flush. */
+const WRITE_BACK = { device: 'ide-hd,id=ide,write-cache=on', backend: 'ide' };
 
 interface QmpMessage {
   readonly QMP?: unknown;
@@ -39,14 +46,16 @@ export class Machine {
   /** The number of lines completed on this machine. */
   lines = 0;
   private readonly child: ChildProcess;
+  private readonly backend: string;
   private readonly closed: Promise<unknown>;
   private qmp!: Socket;
   private errors = '';
   private readonly pending: ((message: QmpMessage) => void)[] = [];
   private readonly events: QmpMessage[] = [];
 
-  private constructor(child: ChildProcess) {
+  private constructor(child: ChildProcess, backend: string) {
     this.child = child;
+    this.backend = backend;
     // This includes its pipes, so all output has been read.
     this.closed = once(child, 'close');
     child.stdout?.setEncoding('latin1').on('data', (text: string) => {
@@ -71,6 +80,7 @@ export class Machine {
     linux?: LinuxImage,
   ): Promise<Machine> {
     const qmpSocket = join(directory, `${name}.qmp`);
+    const controller = 'hasWriteCache' in disk ? WRITE_BACK : WRITE_THROUGH;
     const child = spawn(
       'qemu-system-x86_64',
       [
@@ -79,15 +89,14 @@ export class Machine {
           ? ['-m', '256', '-kernel', linux.kernel, '-initrd', linux.initrd, '-append', SHELL_BOOT_OPTIONS]
           : ['-m', '16']),
         ...optionsOf(disk),
-        // Each write is acknowledged only when it is durable.
-        ...['-device', `virtio-blk-pci,id=virtio,drive=disk,write-cache=off,bootindex=${linux ? 1 : 0}`],
+        ...['-device', `${controller.device},drive=disk,bootindex=${linux ? 1 : 0}`],
         ...['-chardev', 'stdio,id=serial,signal=off', '-serial', 'chardev:serial'],
         ...['-qmp', `unix:${qmpSocket},server=on,wait=off`],
         ...(incoming === null ? [] : ['-incoming', `unix:${incoming}`]),
       ],
       { stdio: [linux ? 'pipe' : 'ignore', 'pipe', 'pipe'] },
     );
-    const machine = new Machine(child);
+    const machine = new Machine(child, controller.backend);
     atEnd(async () => {
       child.kill('SIGKILL');
       await machine.closed;
@@ -137,7 +146,7 @@ export class Machine {
 
   /** Runs a qemu-io command on the guest's disk. QEMU prints the result to the serial output. */
   async io(command: string): Promise<void> {
-    await this.execute('human-monitor-command', { 'command-line': `qemu-io -d virtio/virtio-backend "${command}"` });
+    await this.execute('human-monitor-command', { 'command-line': `qemu-io -d ${this.backend} "${command}"` });
   }
 
   /** Resolves when QEMU has emitted the event, even if that was before the call. */

@@ -1,0 +1,29 @@
+/** QEMU with `cache=writeback` on a mapped volume: with `fuse` on this machine, and with `nbd` in User-mode Linux. */
+import { join } from 'node:path';
+import { it } from 'vitest';
+import { bootUml } from '../../../chaos/process/uml/guest.ts';
+import { quoted } from '../../../src/terminal/text.ts';
+import { requireTools } from '../../support/tools.ts';
+import { startCluster } from '../support/cluster.ts';
+import { SCENARIOS, VARIANTS } from '../support/page-cache/scenarios.ts';
+import { atTestEnd } from '../support/processes.ts';
+
+const timeout = 10 * 60_000;
+const GUEST_PROGRAM = join(import.meta.dirname, 'page-cache-guest.ts');
+
+requireTools(['root', 'perl', 'losetup', 'qemu-system-x86_64'])('the page cache of a fuse device', () => {
+  for (const [title, scenario] of Object.entries(VARIANTS))
+    it(title, { timeout }, async () => scenario({ atEnd: atTestEnd, cluster: await startCluster(), driver: 'fuse' }));
+});
+
+requireTools(['root', 'perl', 'user-mode-linux', 'qemu-system-x86_64'])('the page cache of an nbd device', () => {
+  for (const title of Object.keys(SCENARIOS)) {
+    it(title, { timeout }, async () => {
+      const guest = await bootUml(atTestEnd);
+      await guest.run(`
+        mkfs.ext4 -q -E lazy_journal_init=1,nodiscard /dev/ubda
+        mount -o noinit_itable /dev/ubda /mnt
+        TMPDIR=/mnt NODE_COMPILE_CACHE=/run/cache ${process.execPath} ${GUEST_PROGRAM} ${quoted(title)}`);
+    });
+  }
+});
