@@ -7,6 +7,8 @@
  * librbd engine, which has no NBD hop, on the same cluster with one OSD. These groups differ:
  *
  * - `plain`: the peer is qemu-storage-daemon, which exports an RBD image without fast-diff over NBD.
+ * - `ceph/page-cache`: fio writes each page of a mapped volume once, and the time includes the final flush on all
+ *   sides. Archipelago's CPU is that of the node and the device helper, without fio and the kernel's threads.
  * - `latency`: the OSD receives each request 1 ms late. Here and in the next four groups, the block cache has 1 MiB.
  * - `neighbor`: one fio process reads at depth 1, while another streams 1 MiB requests at depth 16 on another disk.
  * - `aged`: a full disk of 128 MiB has had 30 snapshots, each followed by 64 random 4 KiB writes.

@@ -13,6 +13,7 @@ import { DATA, withNbd } from '../support/nbd.ts';
 import { type Access, type Backend, type Disk, nbdTarget } from './backend.ts';
 import { CacheControl, type CachePlace } from './disk-cache.ts';
 import { DISK_CACHE_BYTES } from './loads.ts';
+import { throughPageCache } from './page-cache.ts';
 
 const OWNER = 'n1';
 const FORWARDER = 'n2';
@@ -21,6 +22,7 @@ export interface Archipelago {
   readonly cluster: Cluster;
   readonly owner: Access;
   readonly forwarded: Access;
+  readonly mapped: Access;
   collectGarbage(): Promise<void>;
   /** Kills the disk's owner and restarts it. Resolves when the next owner has fenced all blocks. */
   forceTakeover(disk: Disk): Promise<void>;
@@ -95,6 +97,7 @@ function accessCluster(cluster: Cluster, directory: string | null): Archipelago 
   return {
     cluster,
     owner: at(OWNER),
+    mapped: throughPageCache(cluster, OWNER, at(OWNER)),
     forwarded: {
       ...at(FORWARDER, OWNER),
       // A volume follows its writer, unless another writer is attached at the owner.

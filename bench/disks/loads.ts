@@ -72,6 +72,8 @@ interface TimedLoad extends NamedLoad {
   readonly takesSnapshot?: true;
   /** True if the load runs at another node than the owner. The same load at the owner is its peer. */
   readonly isForwarded?: true;
+  /** True if Archipelago's side writes to a mapped volume, through the host's page cache. */
+  readonly isMapped?: true;
   readonly peers: readonly PeerName[];
   /** Further peers, which have no target. */
   readonly references?: readonly PeerName[];
@@ -341,6 +343,18 @@ export const LOADS: readonly Load[] = [
     fio: [...io('write', '4k', 16), FINAL_FLUSH],
     peers: ['librbd', 'librbd-writearound'],
     target: 0.8,
+  },
+  {
+    ...CEPH,
+    name: 'ceph/page-cache',
+    title: "4 KiB sequential overwrites through the host's page cache",
+    isMapped: true,
+    // A timed turn would overwrite pages that are still dirty, which the store receives only once.
+    sizeBytes: 256 * MIB,
+    length: 'whole',
+    fio: [...io('write', '4k', 16), FINAL_FLUSH],
+    references: ['librbd-writeback'],
+    target: 1,
   },
   {
     ...UNCACHED,

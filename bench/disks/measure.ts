@@ -66,7 +66,7 @@ async function warmUp(load: Load, { runner, isArchipelago }: Side, seconds: numb
 
 function listSides(fixture: Fixture, load: Load): Side[] {
   const { ours, otherCheckout, uncached, peers } = fixture;
-  const place = load.isForwarded ? 'forwarded' : 'owner';
+  const place = load.isForwarded ? 'forwarded' : load.isMapped ? 'mapped' : 'owner';
   const sides: Side[] = [];
   const add = (name: string, role: Side['role'], target: number | null, access: Access | undefined, variant = load) => {
     if (access === undefined) return;

@@ -25,6 +25,7 @@ const RUNS = [
   'copy-on-write',
   'dashboard --only rows --volumes 100 --runs 1',
   'disks --only file/flush --turns 1 --seconds 0.2',
+  'disks --only ceph/page-cache --peers librbd-writearound --turns 1 --seconds 0.2',
   'encryption --only file/flush,file/get,portable/read --turns 1 --seconds 0.2',
   'failover --runs 4 --volumes 5',
   'fencing',
