@@ -42,13 +42,16 @@ async function writeImages(reader: Reader): Promise<void> {
     qemu-img convert -f raw -O qcow2 debian.raw debian.qcow2`);
 }
 
+function unmapAtEnd({ home }: Reader, ...volumes: readonly string[]): void {
+  const options = { directory: home, environment: { ARCHIPELAGO_MAPPED: join(home, '.mapped') } };
+  for (const name of volumes) atTestEnd(() => run(process.execPath, [LAUNCHER, 'volume', 'unmap', name], options));
+}
+
 requireTools(['root', 'qemu-img', 'qemu-io', 'perl', 'losetup', 'mke2fs'])('the guide to volumes', () => {
   daemonTest('copies, limits and mounts volumes', async () => {
     const reader = startReader(await startCluster({ nodes: 1 }));
     const { home } = reader;
-    const options = { directory: home, environment: { ARCHIPELAGO_MAPPED: join(home, '.mapped') } };
-    for (const name of ['web', 'web@monday'])
-      atTestEnd(() => run(process.execPath, [LAUNCHER, 'volume', 'unmap', name], options));
+    unmapAtEnd(reader, 'web', 'web@monday');
     await writeImages(reader);
     await follow(reader, 'docs/guides/volumes.md', {
       replace: { '/srv/web': join(home, 'web'), '/mnt/monday': join(home, 'monday') },
@@ -60,39 +63,43 @@ requireTools(['root', 'qemu-img', 'qemu-io', 'perl', 'losetup', 'mke2fs'])('the 
 
 const HYPERVISOR_TOOLS = ['root', 'setpriv', 'libvirtd', 'virsh', 'qemu-system-x86_64', 'qemu-img', 'qemu-io'];
 
-requireTools([...HYPERVISOR_TOOLS, 'jq', 'openssl', 'nbdinfo'])('the guide to virtual machines', () => {
-  daemonTest('boots a clone with QEMU and with libvirt, and serves it over TLS', async () => {
-    const page = 'docs/guides/virtual-machines.md';
-    const cluster = await startCluster({ nodes: 3 });
-    const reader = startReader(cluster);
-    await writeImages(reader);
-    for (let path = cluster.node('n1').nbdSocket; path !== tmpdir(); path = dirname(path)) chmodSync(path, 0o777);
-    const { uri, virsh } = await startLibvirt(reader.home, 1);
-    await reader.type(`export LIBVIRT_DEFAULT_URI='${uri}'; echo "${DOMAIN}" > domain.xml; virsh define domain.xml`);
-    await follow(reader, page, {
-      replace: {
-        '10.0.0.1': addressOf(cluster),
-        '/etc/pki/nbd': join(reader.home, 'host7'),
-        // The guide says so for Debian 12's libvirt.
-        'libvirt --guest': 'libvirt --pinned',
-      },
-      before: {
-        'volume migrate': () =>
-          eventually('the guest powers off', async () => (await virsh('domstate', 'guest1')).includes('shut off')),
-        'access grant': async () => {
-          await reader.type('cp n1/* archipelago-data/n1/');
-          await configure(cluster, page, 'NBD over TLS');
+requireTools([...HYPERVISOR_TOOLS, 'jq', 'openssl', 'nbdinfo', 'perl', 'losetup'])(
+  'the guide to virtual machines',
+  () => {
+    daemonTest('boots a clone with QEMU and with libvirt, also from a device, and serves it over TLS', async () => {
+      const page = 'docs/guides/virtual-machines.md';
+      const cluster = await startCluster({ nodes: 3 });
+      const reader = startReader(cluster);
+      unmapAtEnd(reader, 'guest1');
+      await writeImages(reader);
+      for (let path = cluster.node('n1').nbdSocket; path !== tmpdir(); path = dirname(path)) chmodSync(path, 0o777);
+      const { uri, virsh } = await startLibvirt(reader.home, 1);
+      await reader.type(`export LIBVIRT_DEFAULT_URI='${uri}'; echo "${DOMAIN}" > domain.xml; virsh define domain.xml`);
+      await follow(reader, page, {
+        replace: {
+          '10.0.0.1': addressOf(cluster),
+          '/etc/pki/nbd': join(reader.home, 'host7'),
+          // The guide says so for Debian 12's libvirt.
+          'libvirt --guest': 'libvirt --pinned',
         },
-        'access revoke': () =>
-          reader.type(`qemu-io --object tls-creds-x509,id=tls0,endpoint=client,dir=host7 \\
+        before: {
+          'volume migrate': () =>
+            eventually('the guest powers off', async () => (await virsh('domstate', 'guest1')).includes('shut off')),
+          'access grant': async () => {
+            await reader.type('cp n1/* archipelago-data/n1/');
+            await configure(cluster, page, 'NBD over TLS');
+          },
+          'access revoke': () =>
+            reader.type(`qemu-io --object tls-creds-x509,id=tls0,endpoint=client,dir=host7 \\
             -c 'write 1M 4k' "json:$(cat disk.json)"`),
-      },
+        },
+      });
+      await reader.type('qemu-img dd -f raw bs=512 count=4 if="$(archipelago volume uri guest1)" of=start.raw');
+      const afterThreeBoots = Buffer.concat([oneWriteBootSector(), ...[1, 2, 3].map(sectorOf)]);
+      expect(readFileSync(join(reader.home, 'start.raw'))).toEqual(afterThreeBoots);
     });
-    await reader.type('qemu-img dd -f raw bs=512 count=3 if="$(archipelago volume uri guest1)" of=start.raw');
-    const afterTwoBoots = Buffer.concat([oneWriteBootSector(), sectorOf(1), sectorOf(2)]);
-    expect(readFileSync(join(reader.home, 'start.raw'))).toEqual(afterTwoBoots);
-  });
-});
+  },
+);
 
 requireTools(['qemu-img', 'qemu-io', 'jq', 'swift'])('the guide to data protection', () => {
   daemonTest('leaves backups that restore, in a directory and in a bucket', async () => {
