@@ -44,8 +44,8 @@ it('every operation has a handler, and a missing one is a type error', () => {
 
 it('every route is unique, and has a schema for exactly its path parameters', () => {
   expect(new Set(ROUTES.map(({ method, path }) => `${method} ${path}`)).size).toBe(ROUTES.length);
-  for (const { id, path, params } of ROUTES) {
+  for (const { id, path, inputSchemas } of ROUTES) {
     const names = [...path.matchAll(/:(\w+)/g)].map(([, name]) => name);
-    expect(Object.keys(params.toJSONSchema().properties ?? {}), id).toEqual(names);
+    expect(Object.keys(inputSchemas().params.toJSONSchema().properties ?? {}), id).toEqual(names);
   }
 });

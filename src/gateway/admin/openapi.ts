@@ -68,7 +68,8 @@ function headerParametersOf({ kind }: DocumentedRoute) {
   return kind === 'events' ? [{ name: 'Last-Event-ID', in: 'header', ...header('Resumes after this event') }] : [];
 }
 
-function successesOf({ kind, status, response }: DocumentedRoute): object {
+function successesOf({ kind, status, responseSchema }: DocumentedRoute): object {
+  const response = responseSchema();
   const schema = schemaOf(response, 'output');
   if (kind === 'events') {
     const description = 'Server-sent events. The schema is that of the `data` of a message without a name';
@@ -106,7 +107,8 @@ function tagsOf(path: string): string[] {
 }
 
 function operationOf(route: DocumentedRoute) {
-  const { id, path, summary, role, params, query, body } = route;
+  const { id, path, summary, role } = route;
+  const { params, query, body } = route.inputSchemas();
   const requestBody = !(body instanceof z.ZodUndefined) && {
     required: !body.safeParse(undefined).success,
     content: json(schemaOf(body, 'input')),

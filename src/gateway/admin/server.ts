@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, abbreviate, type Clock, isLoopback, type Log } from '../../base/index.ts';
+import { ArchipelagoError, abbreviate, broken, type Clock, isLoopback, type Log } from '../../base/index.ts';
 import { listenOnTcp, listenOnUnix, type TcpListen, type TcpListener } from '../../sockets/listeners.ts';
 import type { SocketAccess } from '../../sockets/unix-socket.ts';
 import { setProtectiveHeaders } from '../dashboard/responses.ts';
@@ -68,6 +68,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   let requests = 0;
   const app = fastify({
     logger: false,
+    // No route has a JSON schema, and the default compilers take 2 MiB.
+    schemaController: { compilersFactory: { buildValidator: noCompiler, buildSerializer: noCompiler } },
     genReqId: () => `req-${runId}-${++requests}`,
     bodyLimit: MAX_BODY_BYTES,
     routerOptions: { maxParamLength: MAX_PARAMETER_LENGTH },
@@ -139,6 +141,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     throw error;
   }
 }
+
+const noCompiler = () => broken('zod validates the requests of the admin API');
 
 async function closeAll(app: FastifyInstance, servers: readonly Server[]): Promise<void> {
   await Promise.all(

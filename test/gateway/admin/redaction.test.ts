@@ -97,7 +97,7 @@ it('filters the result and the error of every route of a reader, and refuses a p
     throw new ArchipelagoError('corrupt', `${path} is damaged`, { hint: `upload ${path}` });
   };
   for (const route of ROUTES.filter(({ role }) => role === 'reader')) {
-    for (const schema of [route.params, route.query, route.body])
+    for (const schema of Object.values(route.inputSchemas()))
       vi.spyOn(schema, 'safeParse').mockReturnValue({ success: true, data: {} } as never);
     for (produce of [() => ({ path }), fail]) await expectRedacted('reader', route.method, route.path);
   }
