@@ -26,7 +26,7 @@ const COMPRESSIONS: Readonly<Record<string, readonly string[]>> = {
   none: ['-Znone'],
 };
 
-function buildPackage(output: string, version: string, compression: string): string {
+async function buildPackage(output: string, version: string, compression: string): Promise<string> {
   if (!/^\d+\.\d+\.\d+([+~][A-Za-z0-9.+~]+)?$/.test(version))
     throw new Error(`invalid version '${version}': use a form like 1.2.3, 1.2.3+site1 or 1.2.3~rc1`);
   if (!Object.hasOwn(COMPRESSIONS, compression))
@@ -43,7 +43,7 @@ function buildPackage(output: string, version: string, compression: string): str
   try {
     const tree = new PackageTree(join(scratch, 'tree'));
     process.stderr.write('Collecting files\n');
-    addContents({ root: ROOT, scratch, tree, version, architecture, date });
+    await addContents({ root: ROOT, scratch, tree, version, architecture, date });
     process.stderr.write('Writing the archive\n');
     run(scratch, 'dpkg-deb', '--root-owner-group', ...COMPRESSIONS[compression]!, '--build', tree.directory, partial);
     for (const path of buildDriverPackages({ root: ROOT, scratch, output, version, date }))
@@ -66,7 +66,7 @@ try {
     },
   });
   process.stdout.write(
-    values.help ? USAGE : `${buildPackage(resolve(values.output), values.version, values.compression)}\n`,
+    values.help ? USAGE : `${await buildPackage(resolve(values.output), values.version, values.compression)}\n`,
   );
 } catch (error) {
   process.stderr.write(`cannot build the package: ${(error as Error).message}\n`);

@@ -27,11 +27,11 @@ const filesOf = (root: string, ...patterns: string[]) =>
 
 const cliOutput = (root: string, ...args: string[]) => run(root, process.execPath, 'bin/archipelago.js', ...args);
 
-export function addContents(build: Build): void {
+export async function addContents(build: Build): Promise<void> {
   const binaries = addProgram(build);
   addHostIntegration(build);
   addProxmox(build);
-  addDocumentation(build);
+  await addDocumentation(build);
   addControlFiles(build, binaries);
 }
 
@@ -118,7 +118,7 @@ function addDocumentation({ root, tree, version, date }: Build): void {
     `archipelago (${version}) unstable; ` +
       `urgency=medium\n\n  * NEWS.gz lists the changes of each version.\n\n${signature}\n`,
   );
-  tree.write('usr/share/man/man1/archipelago.1.gz', archipelagoPage(version, date));
+  tree.write('usr/share/man/man1/archipelago.1.gz', await archipelagoPage(version, date));
   tree.write('usr/share/man/man1/vlmc.1.gz', vlmcPage(version, date, cliOutput(root, '_vlmc', '--help')));
   tree.copy('usr/share/lintian/overrides/archipelago', join(root, 'debian/lintian-overrides'));
 }

@@ -42,8 +42,8 @@ function commandSection(command: Command): string[] {
   ];
 }
 
-export function archipelagoPage(version: string, date: Date): string {
-  const program = makeProgram({} as never, {} as never, version);
+export async function archipelagoPage(version: string, date: Date): Promise<string> {
+  const program = await makeProgram({} as never, {} as never, version);
   const leaves = leavesOf(program);
   const common = new Map(
     leaves.flatMap(({ options }) => options.filter(isCommon)).map((option) => [option.flags, option]),

@@ -1,7 +1,9 @@
 /** Fixed-width big-endian integers and checksums for all disk and wire formats. */
-import { crc32 as zlibCrc32 } from 'node:zlib';
 import { assert } from './assert.ts';
 import { assertCounter } from './ids.ts';
+
+/** Every command loads this file, and few of them need zlib or crypto. Neither is read from a file. */
+let zlib: typeof import('node:zlib') | undefined;
 
 export const EMPTY: Uint8Array = new Uint8Array(0);
 
@@ -10,7 +12,12 @@ const ZEROS = new Uint8Array(1 << 18);
 
 /** Returns the unsigned CRC-32 (ISO-HDLC) of `bytes`, or of a string's UTF-8, continued from `seed`. */
 export function crc32(bytes: Uint8Array | string, seed = 0): number {
-  return zlibCrc32(bytes, seed);
+  zlib ??= process.getBuiltinModule('node:zlib');
+  return zlib.crc32(bytes, seed);
+}
+
+export function sha256(data: string | Uint8Array, encoding: 'hex' | 'base64url'): string {
+  return process.getBuiltinModule('node:crypto').hash('sha256', data, encoding);
 }
 
 export function viewOf(bytes: Uint8Array): DataView {

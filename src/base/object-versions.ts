@@ -1,5 +1,5 @@
 /** Identifies the versions of an object across clusters. The backup engine and the object index must agree on that. */
-import { hash } from 'node:crypto';
+import { sha256 } from './bytes.ts';
 
 /** The number of an object that was written below feature level 4. It is always the oldest version of its name. */
 export const FIRST_VERSION_NUMBER = 1;
@@ -37,6 +37,6 @@ export function toComparedVersion(settings: VersionSettings): ComparedVersion {
   const content = [number, etag, size, contentType, modifiedAtMs, deleteAt];
   const lock = [retention?.mode, retention?.untilMs, hasLegalHold];
   const fields = [content, Object.entries(headers).sort(), tags.map(({ key, value }) => [key, value]), lock];
-  const fingerprint = hash('sha256', JSON.stringify(fields), 'base64url').slice(0, 16);
+  const fingerprint = sha256(JSON.stringify(fields), 'base64url').slice(0, 16);
   return { number, etag, fingerprint, isPublic: isPublic === true };
 }

@@ -6,7 +6,7 @@ import { parseBlocks, readPage } from '../../chaos/fixtures/manual.ts';
 import { makeProgram } from '../../src/gateway/cli/program.ts';
 import { CLAIMS, claimOf } from './claims.ts';
 
-const PROGRAM = makeProgram({} as never, {} as never, '0.0.0');
+const PROGRAM = await makeProgram({} as never, {} as never, '0.0.0');
 /** `archipelago` where a shell expects a program, and its arguments. Elsewhere the word is a user, a group or a path. */
 const INVOCATION = /(?<=(?:^|[|(;&]|\bnpx|\bsudo|\bdo|\bssh \S+|\b[A-Z_]+=\S+) *)\barchipelago ([^|;&#()\n]*)/gm;
 

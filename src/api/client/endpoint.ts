@@ -14,11 +14,14 @@ export interface Endpoint {
   explain(error: NodeJS.ErrnoException): ArchipelagoError | null;
 }
 
+/** Without a TLS server name, Node derives one, and compiles its large pattern for IPv6 addresses to do so. */
+const OWN_CONNECTION = { agent: false, servername: '' };
+
 export function socketEndpoint(socketPath: string): Endpoint {
   return {
     address: socketPath,
     isRemote: false,
-    start: (method, path, headers) => request({ socketPath, method, path, headers, agent: false }),
+    start: (method, path, headers) => request({ socketPath, method, path, headers, ...OWN_CONNECTION }),
     explain(cause) {
       if (isSystemError(cause, 'EACCES', 'EPERM'))
         return new ArchipelagoError('forbidden', `no permission for ${socketPath}`, {

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import type { AdminClient, AdminRequest } from '../../api/client/client.ts';
 import { lazyRequest } from '../../api/client/lazy-request.ts';
 import { connect, currentContext, refuseRemote } from '../../api/client/locate.ts';
+import type { CliHandlers } from '../../api/host/commands.ts';
 import type { Clock } from '../../base/index.ts';
 import { printResult, type Result } from '../../terminal/output.ts';
 
@@ -52,6 +53,12 @@ export interface LeafCommand<O> {
 export interface CliSession {
   clock: Clock;
   exitStatus: number;
+}
+
+/** What the executable gives to the commands. */
+export interface CliSetup {
+  handlers: CliHandlers;
+  version: string;
 }
 
 const ALIASES: Readonly<Record<string, readonly string[]>> = { ls: ['list'], rm: ['remove'], remove: ['rm'] };

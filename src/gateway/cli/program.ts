@@ -4,64 +4,26 @@ import { Command, CommanderError } from 'commander';
 import type { CliHandlers } from '../../api/host/commands.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
-import { addAccessCommands } from './accounts/access.ts';
-import { addAccountCommands } from './accounts/account.ts';
-import { addTokenCommands } from './accounts/token.ts';
-import { addBackupCommands } from './backup/commands.ts';
-import { addCacheCommands } from './cache.ts';
-import { addBackupCommand } from './cluster/backup.ts';
-import { addClusterCommands } from './cluster/cluster.ts';
-import { addMemberCommands } from './cluster/members.ts';
-import { addRestoreCommand } from './cluster/restore.ts';
-import { addRotateSecretCommand } from './cluster/rotate-secret.ts';
-import { addCompletion } from './completion.ts';
-import { addDashboardCommand } from './dashboard.ts';
-import { addEventsCommand } from './events.ts';
-import { addGcCommands } from './gc.ts';
-import { addDoctorCommand } from './health/doctor.ts';
-import { addHealthCommands } from './health/health.ts';
-import { addStatusCommand } from './health/status.ts';
+import { COMMAND_MODULES, modulesFor } from './commands.ts';
 import { assignHelpGroups, HELP_CONFIGURATION } from './help.ts';
-import { addCsiCommand } from './integrations/csi.ts';
-import { addGanetiCommands } from './integrations/ganeti.ts';
-import { addKubernetesCommands } from './integrations/kubernetes.ts';
-import { addOpenStackCommands } from './integrations/openstack.ts';
-import { addJobCommands } from './jobs.ts';
-import { addGroup, type CliSession, jsonOption, nodeOptions, wantsJson } from './leaf.ts';
-import { addKeyCommands } from './objects/keys.ts';
-import { addLoginCommands } from './objects/login.ts';
-import { addObjectCommands } from './objects/objects.ts';
-import { addShareCommands } from './objects/share.ts';
-import { addSyncCommand } from './objects/sync.ts';
+import { type CliSession, type CliSetup, jsonOption, nodeOptions, wantsJson } from './leaf.ts';
 import { translateOutputOption } from './options/output-option.ts';
 import { warnOfRepeatedOptions } from './options/repeated-options.ts';
-import { addScheduleCommands } from './schedules/schedule.ts';
-import { addHashCommand, addScrubCommands } from './scrub.ts';
-import { addStandbyCommands } from './standby/commands.ts';
-import { addStoreKeyCommands } from './store-keys.ts';
-import { addTopCommand } from './top/top.ts';
-import { addTransferCommands } from './transfer/commands.ts';
 import { forCommandLine, usageError } from './usage-errors.ts';
-import { addVersionCommand } from './version.ts';
-import { addDiffCommand } from './volumes/diff.ts';
-import { addLimitCommand } from './volumes/io-limits.ts';
-import { addMappingCommands } from './volumes/mapping.ts';
-import { addSnapshotGroupCommand } from './volumes/snapshot-group.ts';
-import { addProtectCommands, addTrashCommands } from './volumes/trash.ts';
-import { addUsageCommand } from './volumes/usage.ts';
-import { addVolumeCommands } from './volumes/volume.ts';
 
-export interface CliContext {
-  handlers: CliHandlers;
+export interface CliContext extends CliSetup {
   clock: Clock;
-  version: string;
 }
 
 /** Runs one command line, given without the program name. Resolves to the exit status. */
-export async function runCli(given: readonly string[], { handlers, clock, version }: CliContext): Promise<number> {
+export async function runCli(
+  given: readonly string[],
+  context: CliContext,
+  modules = modulesFor(given),
+): Promise<number> {
   const allPrinted = watchOutput();
-  const session: CliSession = { clock, exitStatus: 0 };
-  const program = makeProgram(session, handlers, version);
+  const session: CliSession = { clock: context.clock, exitStatus: 0 };
+  const program = await makeProgram(session, context.handlers, context.version, modules);
   const args = translateOutputOption(program, given);
   const asJson = wantsJson(args);
   warnOfRepeatedOptions(program, asJson);
@@ -73,12 +35,17 @@ export async function runCli(given: readonly string[], { handlers, clock, versio
     await allPrinted();
     return session.exitStatus;
   } catch (error) {
+    // The advice for an unknown word may name any command. No action has run.
+    if (isUnknownWord(error) && modules !== COMMAND_MODULES) return runCli(given, context, COMMAND_MODULES);
     const coded =
       error instanceof CommanderError ? usageError(error, program) : forCommandLine(codedError(error), program);
     printError(coded, asJson);
     return coded.exitStatus;
   }
 }
+
+const isUnknownWord = (error: unknown) =>
+  error instanceof CommanderError && ['archipelago.command', 'commander.unknownOption'].includes(error.code);
 
 function codedError(error: unknown): ArchipelagoError {
   if ((error as NodeJS.ErrnoException | null)?.syscall !== 'uv_cwd')
@@ -89,7 +56,12 @@ function codedError(error: unknown): ArchipelagoError {
   });
 }
 
-export function makeProgram(session: CliSession, handlers: CliHandlers, version: string): Command {
+export async function makeProgram(
+  session: CliSession,
+  handlers: CliHandlers,
+  version: string,
+  modules = COMMAND_MODULES,
+): Promise<Command> {
   const program = new Command('archipelago')
     .description(
       'Distributed block and object storage: ' +
@@ -105,50 +77,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
     .configureOutput({ outputError: () => undefined });
   // These options are also accepted before the command name. Each command lists them in its own help.
   for (const option of nodeOptions()) program.addOption(option.hideHelp());
-  const volume = addGroup(program, 'volume', 'Manage volumes, snapshots and clones');
-  addVolumeCommands(volume, session);
-  addTransferCommands(volume, session);
-  addSnapshotGroupCommand(volume, session);
-  addLimitCommand(volume, session);
-  addProtectCommands(volume, session);
-  addUsageCommand(volume, session);
-  addDiffCommand(volume, session);
-  addHashCommand(volume, session);
-  addMappingCommands(volume, session);
-  const cluster = addClusterCommands(program, session, handlers);
-  addMemberCommands(cluster, session, handlers);
-  addBackupCommand(cluster, session);
-  addRestoreCommand(cluster, session, handlers.restore);
-  addRotateSecretCommand(cluster, session);
-  addBackupCommands(program, session);
-  addStatusCommand(program, session);
-  addHealthCommands(program, session);
-  addDashboardCommand(program, session);
-  addDoctorCommand(program, session, handlers.doctor);
-  addEventsCommand(program, session);
-  addTopCommand(program, session);
-  addJobCommands(program, session);
-  addScheduleCommands(program, session);
-  addStandbyCommands(program, session);
-  addTrashCommands(program, session);
-  addGcCommands(program, session);
-  addScrubCommands(program, session);
-  addCacheCommands(program, session);
-  addStoreKeyCommands(program, session);
-  addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
-  addTokenCommands(program, session);
-  addAccessCommands(program, session);
-  addLoginCommands(program, session);
-  addKeyCommands(program, session);
-  addObjectCommands(program, session);
-  addSyncCommand(program, session);
-  addShareCommands(program, session);
-  addGanetiCommands(program, session);
-  addCsiCommand(program, session, version);
-  addKubernetesCommands(program, session, handlers);
-  addOpenStackCommands(program, session);
-  addCompletion(program, session);
-  addVersionCommand(program, session, version);
+  for (const add of await Promise.all(modules.map(({ load }) => load()))) add(program, session, { handlers, version });
   program.addHelpText(
     'after',
     `

@@ -1,8 +1,8 @@
 /** `archipelago version`. */
 import type { Command } from 'commander';
-import { addLeaf, type CliSession } from './leaf.ts';
+import { addLeaf, type CliSession, type CliSetup } from './leaf.ts';
 
-export function addVersionCommand(program: Command, session: CliSession, version: string): void {
+export function addVersionCommand(program: Command, session: CliSession, { version }: CliSetup): void {
   addLeaf(program, session, {
     usage: 'version',
     summary: 'Print the version of this program',

@@ -72,7 +72,7 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
     const render = (name: string) =>
       run('man', ['--local-file', unpacked(`usr/share/man/man1/${name}.1.gz`)], { environment: { MANWIDTH: '200' } });
     const page = await render('archipelago');
-    for (const command of leavesOf(makeProgram({} as never, {} as never, '0')))
+    for (const command of leavesOf(await makeProgram({} as never, {} as never, '0')))
       expect(page).toContain(usageOf(command));
     expect(await render('vlmc')).toMatch(/showmapped\s+Show mapped volumes/);
   });

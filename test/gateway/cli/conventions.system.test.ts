@@ -224,8 +224,8 @@ it('gc adopt names the schedules that prune nothing', async () => {
   expect((await run('gc adopt')).stdout).toMatch(/`schedule update NAME --keep N` for each:\n {2}daily\n {2}hourly\n$/);
 });
 
-it('every command of a long list has a group in the help', () => {
-  const program = makeProgram({} as never, {} as never, '');
+it('every command of a long list has a group in the help', async () => {
+  const program = await makeProgram({} as never, {} as never, '');
   const commands = [...program.commands, ...program.commands.find((each) => each.name() === 'volume')!.commands];
   expect(commands.filter((each) => !each.helpGroup()).map((each) => each.name())).toEqual(['_complete']);
 });

@@ -22,8 +22,8 @@ where a command looks for a node.
 This page is generated from the command definitions in \`src/gateway/cli\`; a test keeps it up to date.
 `;
 
-export function renderManual(): string {
-  const program = makeProgram({} as never, {} as never, '0.0.0');
+export async function renderManual(): Promise<string> {
+  const program = await makeProgram({} as never, {} as never, '0.0.0');
   const leaves = leavesOf(program);
   const common = new Map<string, Option>();
   for (const { options } of leaves) for (const option of options.filter(isCommon)) common.set(option.flags, option);

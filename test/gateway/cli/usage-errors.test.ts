@@ -46,7 +46,7 @@ it('names the growth, and not the size, in an error of +SIZE', async () => {
 });
 
 it('has a command for each phrase of another tool, and runs none of them', async () => {
-  const program = makeProgram({ clock: systemClock, exitStatus: 0 }, NO_HANDLERS, '1.2.3');
+  const program = await makeProgram({ clock: systemClock, exitStatus: 0 }, NO_HANDLERS, '1.2.3');
   for (const [phrases, ...paths] of PHRASES) {
     for (const path of paths) expect(commandAt(program, path), path).toBeDefined();
     for (const phrase of phrases.split(', ')) {

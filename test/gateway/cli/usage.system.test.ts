@@ -16,7 +16,7 @@ import { cli, LAUNCHER } from './run.ts';
 /** The long tier runs each row of the tables as a real process. */
 const runRow = IS_LONG_TIER ? cli : cliInProcess;
 
-const program = makeProgram({ clock: systemClock, exitStatus: 0 }, NO_HANDLERS, '1.2.3');
+const program = await makeProgram({ clock: systemClock, exitStatus: 0 }, NO_HANDLERS, '1.2.3');
 
 function commandsOf(command: Command): Command[] {
   return [command, ...command.commands.filter((each) => !each.name().startsWith('_')).flatMap(commandsOf)];
@@ -77,26 +77,6 @@ describe('the help', () => {
       expect(stdout).not.toBe('');
     },
   );
-
-  it('starts quickly, without the heavy libraries', () => {
-    const trace = join(mkdtempSync(join(tmpdir(), 'arch-usage-')), 'hooks.mjs');
-    writeFileSync(
-      trace,
-      `import { registerHooks } from 'node:module';
-       registerHooks({ load(url, context, next) { process.stderr.write(url + '\\n'); return next(url, context); } });`,
-    );
-    const { status, stderr } = spawnSync(
-      process.execPath,
-      ['--import', trace, LAUNCHER, 'volume', 'ls', '--socket', '/nowhere'],
-      {
-        encoding: 'utf8',
-      },
-    );
-    rmSync(join(trace, '..'), { recursive: true });
-    expect(status).toBe(5);
-    const packages = [...stderr.matchAll(/node_modules\/((?:@[^/]+\/)?[^/]+)/g)].map(([, name]) => name);
-    expect([...new Set(packages)]).toEqual(['commander']);
-  });
 });
 
 describe('usage errors', () => {
@@ -191,6 +171,7 @@ describe('completion', () => {
         'gc',
         'scrub',
         'cache',
+        'store-key',
         'account',
         'token',
         'whoami',

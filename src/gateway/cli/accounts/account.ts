@@ -9,7 +9,7 @@ import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { keySheet, keyTable, NO_GATEWAY, s3Rows, s3Settings } from '../key-sheets.ts';
-import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
+import { addGroup, addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { progressOf } from '../progress.ts';
 import { removeEach, revokeEach } from '../removals.ts';
 import { addQuotaCommand, describeQuota } from './quota.ts';
@@ -23,7 +23,8 @@ const FIRST_USER = 'admin';
 const keyOption = () =>
   new Option('--key-file <file>', 'read the key from a file (- for standard input) instead of generating one');
 
-export function addAccountCommands(account: Command, session: CliSession): void {
+export function addAccountCommands(program: Command, session: CliSession): void {
+  const account = addGroup(program, 'account', 'Manage object storage accounts and users');
   addLeaf<{ user: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
     usage: 'create <account>',
     summary: 'Create an account, or add a user to one, and print the key',

@@ -1,10 +1,10 @@
 /** `archipelago doctor`: the command and its report. The checks are in `src/setup/doctor`. */
 import { type Command, Option } from 'commander';
-import { type Doctor, type Finding, SEVERITIES } from '../../../api/host/doctor.ts';
+import { type Finding, SEVERITIES } from '../../../api/host/doctor.ts';
 import { wrap } from '../../../terminal/wrap.ts';
-import { addLeaf, type CliSession } from '../leaf.ts';
+import { addLeaf, type CliSession, type CliSetup } from '../leaf.ts';
 
-export function addDoctorCommand(program: Command, session: CliSession, doctor: Doctor): void {
+export function addDoctorCommand(program: Command, session: CliSession, { handlers }: CliSetup): void {
   addLeaf<{ config?: string }>(program, session, {
     usage: 'doctor',
     hostOnly: true,
@@ -17,7 +17,7 @@ export function addDoctorCommand(program: Command, session: CliSession, doctor: 
     options: [new Option('--config <file>', 'path to node.toml, for a stopped node outside the default directories')],
     examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],
     async run({ options }) {
-      const findings = (await doctor(options)).toSorted(
+      const findings = (await handlers.doctor(options)).toSorted(
         (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity),
       );
       return {

@@ -2,9 +2,9 @@
 import { type Command, Option } from 'commander';
 import type { DriverOptions } from '../../../integrations/csi/server.ts';
 import { visible } from '../../../terminal/text.ts';
-import { addLeaf, type CliSession } from '../leaf.ts';
+import { addLeaf, type CliSession, type CliSetup } from '../leaf.ts';
 
-export function addCsiCommand(program: Command, session: CliSession, version: string): void {
+export function addCsiCommand(program: Command, session: CliSession, { version }: CliSetup): void {
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode' | 'host'>>(program, session, {
     usage: 'csi',
     hostOnly: true,

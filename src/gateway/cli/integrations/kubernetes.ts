@@ -2,10 +2,9 @@
 import { createReadStream } from 'node:fs';
 import { type Command, Option } from 'commander';
 import type { AdminRequest } from '../../../api/client/client.ts';
-import type { KubernetesPods } from '../../../api/host/kubernetes.ts';
 import { escapeJsonControls } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
-import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
+import { addGroup, addLeaf, type CliSession, type CliSetup } from '../leaf.ts';
 import { addPodCommands } from './kubernetes-pods.ts';
 
 interface ReplacementOptions {
@@ -13,9 +12,9 @@ interface ReplacementOptions {
   storageClass: string;
 }
 
-export function addKubernetesCommands(program: Command, session: CliSession, pods: KubernetesPods): void {
+export function addKubernetesCommands(program: Command, session: CliSession, { handlers }: CliSetup): void {
   const kubernetes = addGroup(program, 'kubernetes', 'Run the pods of the Helm chart, and reconnect a restored site');
-  addPodCommands(kubernetes, session, pods);
+  addPodCommands(kubernetes, session, handlers);
   addLeaf<ReplacementOptions>(kubernetes, session, {
     usage: 'replacements',
     summary: 'Print PersistentVolumes and VolumeSnapshotContents for a restored site',
