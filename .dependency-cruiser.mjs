@@ -97,7 +97,12 @@ export default {
       from: { path: '^src/([^/]+)/' },
       to: {
         path: `^src/(${LIBRARIES.join('|')})/`,
-        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/registry/generations\\.ts$', PORTABLE],
+        pathNot: [
+          '^src/$1/',
+          '^src/[^/]+/index\\.ts$',
+          '^src/(registry/generations|objects/index-process)\\.ts$',
+          PORTABLE,
+        ],
       },
     },
     {

@@ -10,7 +10,7 @@ import {
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from '../cluster/recovery-messages.ts';
 import { isEmptyLog, objectsOf, PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
-import { type SnapshotReferences, snapshotReferences } from '../objects/index.ts';
+import { type SnapshotReferences, snapshotReferences } from '../objects/index-process.ts';
 
 /** The number of concurrent lookups of block objects or logs. */
 const PARALLEL = 16;

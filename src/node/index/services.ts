@@ -23,7 +23,13 @@ import {
 import type { IndexCall, RegistryNotice, RegistryTable } from '../../cluster/protocol.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { chargedAccount, IndexOwner, IndexRepairs, type IndexReport, isLightCall } from '../../objects/index.ts';
+import {
+  chargedAccount,
+  IndexOwner,
+  IndexRepairs,
+  type IndexReport,
+  isLightCall,
+} from '../../objects/index-process.ts';
 import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { type Caller, Channel, fromJson, type Handlers, type MessagePort, toJson } from '../../rpc/index.ts';
