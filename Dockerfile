@@ -16,9 +16,9 @@ RUN npm pkg delete optionalDependencies && npm ci --omit=dev --ignore-scripts &&
 COPY LICENSE ./
 COPY bin bin
 COPY src src
-# The optional read helper and native cipher, if `npm ci` has built them in the checkout. The patterns may match
-# nothing, but COPY needs one source that exists.
-COPY LICENSE buil[d]/archipelago_reads.node buil[d]/archipelago_xts.node build/
+# The optional read helper, memory trimmer and native cipher, if `npm ci` has built them in the checkout. The patterns
+# may match nothing, but COPY needs one source that exists.
+COPY LICENSE buil[d]/archipelago_reads.node buil[d]/archipelago_trim.node buil[d]/archipelago_xts.node build/
 
 # The default data directory of `up`.
 WORKDIR /var/lib/archipelago

@@ -15,7 +15,7 @@ give_up() {
   exit 1
 }
 
-# The addon contains the checksum of its source, which src/blocker/addon.ts checks before it loads it.
+# The addon contains the checksum of its source, which src/base/addon.ts checks before it loads it.
 stamp=sources-$(sha256sum <"$source" | cut -c -64)
 
 # An addon from an archive may have been built for another architecture or C library.

@@ -11,7 +11,7 @@ const OUTSIDE_TEXTS: Exceptions = {
   'api/client/remote.ts': [1, "Node's TLS errors"],
   'backup/target/s3/limits.ts': [1, "an S3 service's refusals"],
   'base/errors.ts': [1, "Node's text for an unknown errno"],
-  'blocker/addon.ts': [1, "the first line of Node's error for an addon"],
+  'base/addon.ts': [1, "the first line of Node's error for an addon"],
   'blocker/rados/binding.ts': [1, "the first line of Node's error for an addon"],
   'daemon/config-errors.ts': [1, "the first line of the TOML parser's error"],
   'daemon/peer-pids.ts': [1, "the first line of Node's error for an addon"],

@@ -41,10 +41,12 @@ function addProgram({ root, scratch, tree, version }: Build): string[] {
   run(root, 'sh', 'scripts/build-rados.sh');
   run(root, 'sh', 'scripts/build-read-helper.sh');
   run(root, 'sh', 'scripts/build-cipher.sh');
+  run(root, 'sh', 'scripts/build-trim.sh');
   const files = [
     ...filesOf(root, 'src/**'),
     'build/archipelago_rados.node',
     'build/archipelago_reads.node',
+    'build/archipelago_trim.node',
     'build/archipelago_xts.node',
     ...dependencies.flatMap((each) => runtimeFiles(root, each)),
   ];
@@ -108,7 +110,7 @@ export function addProxmox({ root, tree }: Pick<Build, 'root' | 'tree'>): void {
   tree.link(`lib/systemd/system/archipelago-host.service.wants/${unit}`, `../${unit}`);
 }
 
-function addDocumentation({ root, tree, version, date }: Build): void {
+async function addDocumentation({ root, tree, version, date }: Build): Promise<void> {
   for (const file of filesOf(root, 'README.md', 'docs/**')) tree.copy(`${DOC}/${file}`, join(root, file));
   tree.copy(`${DOC}/NEWS.gz`, join(root, 'CHANGELOG.md'));
   const maintainer = /^Maintainer: (.*)$/m.exec(readFileSync(join(root, 'debian/control'), 'utf8'))?.[1];

@@ -1,3 +1,4 @@
+export { describeAddonError, loadAddon } from './addon.ts';
 export { AssertionFailure, assert, broken, unreachable } from './assert.ts';
 export { BoundedMap } from './bounded-map.ts';
 export { BufferPool } from './buffer-pool.ts';

@@ -2,16 +2,19 @@
 import { flushCompileCache } from 'node:module';
 import type { Log } from '../base/index.ts';
 import { dieOnBugs } from './log.ts';
+import { trimRegularly } from './trim.ts';
 
-/** Prepares this process to crash or be killed. Its modules must be loaded. */
+/** Prepares this process to crash, be killed or run for months. Its modules must be loaded. */
 export function becomeDaemonProcess(log: Log): void {
   dieOnBugs(log);
   saveCompiledModules();
+  trimRegularly(log);
 }
 
 /**
  * Node would write its compile cache only at a normal exit, so each successor of a killed process would compile all
- * sources again. A process repeats this call once its network has started, which loads libp2p.
+ * sources again. The call also frees the cache's entries in memory. A process repeats it after it has loaded libp2p or
+ * its HTTP server.
  */
 export function saveCompiledModules(): void {
   flushCompileCache();

@@ -1,6 +1,5 @@
 /** Loads the optional native cipher (`native/xts.c`), and selects between it and the portable one. */
-import { installation } from '../../base/index.ts';
-import { describeAddonError, loadAddon } from '../addon.ts';
+import { describeAddonError, installation, loadAddon } from '../../base/index.ts';
 import { portableCipher, type SectorCipher } from './xts.ts';
 
 /** Throws for invalid arguments. */

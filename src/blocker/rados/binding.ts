@@ -108,8 +108,6 @@ export interface NativeBinding {
   changeKey(cluster: NativeCluster, slot: number, pool: number, name: string, value: Uint8Array | null): void;
   /** Sends a JSON command to the monitors. The slot's text is the reply. */
   monitorCommand(cluster: NativeCluster, slot: number, command: string): void;
-  /** Returns the free pages of the whole process to the kernel, on another thread. */
-  trimMalloc(cluster: NativeCluster): void;
   takeText(cluster: NativeCluster, slot: number): string;
   /** Must be called only after all other operations have completed. */
   close(cluster: NativeCluster, slot: number): void;

@@ -21,8 +21,6 @@ import { Window, type WindowLimits } from './window.ts';
 const SLOW_MS = 10_000;
 const SLOW_CHECK_MS = 2000;
 const CLOSE_CHECK_MS = 10;
-/** Free pages between live allocations stay resident until a trim. A busy process faults them in again afterwards. */
-const TRIM_INTERVAL_MS = 10 * 60_000;
 
 /** `read` is asynchronous in librados. Each of the others blocks its own threads of the binding. */
 type CallKind = 'read' | 'monitors' | 'listing' | 'extents';
@@ -113,7 +111,6 @@ export class RadosClient {
   private readonly log: Log;
   private timer: Timer | null = null;
   private slowReported = false;
-  private trimmedMs: number;
   private isClosing = false;
   private readonly onBlocklisted: () => void;
 
@@ -121,7 +118,6 @@ export class RadosClient {
     this.onBlocklisted = onBlocklisted;
     this.clock = clock;
     this.log = log;
-    this.trimmedMs = clock.nowMs();
     this.binding = loadBinding();
     this.cluster = this.openCluster();
     this.streamCluster = isolatesStreams ? this.openCluster() : this.cluster;
@@ -308,10 +304,6 @@ export class RadosClient {
         this.log.warn({ slow, waiting }, 'Ceph has not responded for some time; I/O is waiting');
       if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph is responding again');
       this.slowReported = slow > 0;
-      if (nowMs - this.trimmedMs >= TRIM_INTERVAL_MS) {
-        this.trimmedMs = nowMs;
-        this.binding.trimMalloc(this.cluster);
-      }
       this.watch();
     });
   }

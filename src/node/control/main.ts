@@ -81,6 +81,7 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   removeBasesAfterAdoption(localBasesOf(config), node.registry, log);
   node.objectGateway.update();
   await serveHttp(node);
+  saveCompiledModules();
   warnOfUnreachableSockets(config, log);
   new NbdAlias(config).publish(log);
   node.prober.start();

@@ -75,19 +75,6 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expect(await store.status()).toMatchObject({ usedBytes: expect.any(Number) });
   });
 
-  it("trims malloc's free memory every ten minutes", async () => {
-    const store = await openAt(newPlace(ceph));
-    atTestEnd(() => store.close());
-    const { client } = store as unknown as { client: { binding: NativeBinding } };
-    client.binding = { ...client.binding };
-    const trim = vi.spyOn(client.binding, 'trimMalloc');
-    const time = vi.spyOn(systemClock, 'nowMs').mockReturnValue(systemClock.nowMs() + 600_001);
-    await vi.waitUntil(() => trim.mock.calls.length > 0, 30_000).finally(() => time.mockRestore());
-    // The monitors' commands follow the trim on its thread.
-    expect(await store.status()).toMatchObject({ usedBytes: expect.any(Number) });
-    expect(trim).toHaveBeenCalledOnce();
-  });
-
   it('completes the listings in flight when it closes, and refuses later ones', async () => {
     const store = await openAt(newPlace(ceph));
     await store.writeBlock(generationOf(1), 0, pattern(1, 4096));

@@ -1,6 +1,6 @@
 /** The TypeScript interface and the loader of the optional native read helper (`native/reads.c`). */
 import type { Log } from '../../../base/index.ts';
-import { describeAddonError, loadAddon } from '../../addon.ts';
+import { describeAddonError, loadAddon } from '../../../base/index.ts';
 
 /** No function throws. A negative result is an errno. */
 export interface ReadHelper {

@@ -10,7 +10,6 @@
 // Memory: what is written is copied by librados at submission. What is read goes straight into the caller's memory, which JavaScript keeps
 // alive, and does not move or detach, until the slot has completed; there is no time-out that would free it earlier.
 
-#include <malloc.h>
 #include <rados/librados.h>
 
 #include <cerrno>
@@ -896,19 +895,6 @@ napi_value monitor_command(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-// trimMalloc(cluster): returns the free pages of the whole process to the kernel, in the background and without a completion
-napi_value trim_malloc(napi_env env, napi_callback_info info) {
-  Arguments arguments(env, info);
-  Cluster* cluster = arguments.cluster();
-  REQUIRE(env, arguments.valid, "trimMalloc: wrong arguments");
-  cluster->commanding.later([] {
-#ifdef __GLIBC__
-    malloc_trim(0);
-#endif
-  });
-  return nullptr;
-}
-
 // takeText(cluster, slot): what a completed operation has left, or the empty string
 napi_value take_text(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
@@ -980,7 +966,6 @@ napi_value initialize(napi_env env, napi_value exports) {
       {"readKeys", nullptr, read_keys, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"changeKey", nullptr, change_key, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"monitorCommand", nullptr, monitor_command, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
-      {"trimMalloc", nullptr, trim_malloc, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"takeText", nullptr, take_text, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"close", nullptr, close, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"dispose", nullptr, dispose, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
