@@ -1,6 +1,6 @@
 /**
  * Hashes the blocks of uploads while the main thread receives the next ones. One thread computes SHA-256 and checksums,
- * and another the MD5 of whole bodies. Blocks in shared memory reach them without a copy.
+ * and another the MD5 of whole bodies, two at a time. Blocks in shared memory reach them without a copy.
  *
  * On a CPU without SHA instructions, SHA-256 takes twice as long as MD5. The second thread therefore also takes a block
  * if its queue is shorter.
@@ -8,15 +8,19 @@
 import { flushCompileCache } from 'node:module';
 import { Worker } from 'node:worker_threads';
 import { type BlockDigest, digestOf } from '../core/hashes.ts';
+import type { DigestRequest } from './digest-queue.ts';
 // This import also puts the threads' entry point into the compile cache.
-import { DIGEST_THREAD, type DigestRequest } from './digest-thread-main.ts';
+import { DIGEST_THREAD } from './digest-thread-main.ts';
 
 /** A smaller block costs less than the message to a thread. */
 const MIN_BYTES = 256 << 10;
 
 /** The MD5 of one body. */
 export interface BodyHash {
-  /** Returns the MD5 of all blocks so far, in hex. The bytes must not change before that. */
+  /**
+   * Returns the MD5 of all blocks so far, in hex. The bytes must not change before that. The length of each block but
+   * the last must be a multiple of 64.
+   */
   add(bytes: Uint8Array): Promise<string>;
   close(): void;
 }
