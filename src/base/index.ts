@@ -31,7 +31,7 @@ export { type FeatureCheck, featureCheck } from './feature-check.ts';
 export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
 export { freeBuffer } from './free-buffer.ts';
-export { countGarbage } from './garbage.ts';
+export { countGarbage, discardChunk, markCopied } from './garbage.ts';
 export {
   frontUnitOf,
   HOST_DIRECTORY,

@@ -7,7 +7,7 @@ import type { Duplex } from 'node:stream';
 import { createServer } from '../../api/client/node-http.ts';
 import {
   ArchipelagoError,
-  countGarbage,
+  discardChunk,
   type FairTurns,
   hasReason,
   isSystemError,
@@ -200,13 +200,13 @@ async function* bodyOf(
   const { socket } = request;
   for await (const piece of chunksOf(request)) {
     record.receivedBytes += piece.byteLength;
-    countGarbage(piece.byteLength);
     paused.add(socket);
     try {
       yield piece;
     } finally {
       paused.delete(socket);
     }
+    discardChunk(piece);
   }
 }
 

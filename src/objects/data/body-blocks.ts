@@ -2,7 +2,7 @@
  * Splits an upload's body into blocks. Their buffers come from the shared upload memory and return to it once written.
  */
 import { createHash, type Hash, hash } from 'node:crypto';
-import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, EMPTY, markCopied } from '../../base/index.ts';
 import { AccountOverload } from '../account-overload.ts';
 import { BLOCK_BYTES } from '../core/pieces.ts';
 import type { BodyHash, DigestThreads } from './digest-threads.ts';
@@ -67,6 +67,7 @@ export class BodyBlocks {
       const part = this.piece.subarray(0, block.byteLength - filled);
       // `set` copies into shared memory several times more slowly.
       Buffer.prototype.fill.call(block, part, filled, filled + part.byteLength);
+      markCopied(part);
       filled += part.byteLength;
       this.blocked += part.byteLength;
       this.piece = this.piece.subarray(part.byteLength);
