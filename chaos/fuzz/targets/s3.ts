@@ -1,8 +1,9 @@
 /** The bodies of S3 requests. */
 import assert from 'node:assert/strict';
-import { createHmac, createSecretKey, hash } from 'node:crypto';
+import { createHmac, hash } from 'node:crypto';
 import { narrowPolicy } from '../../../src/backup/objects/later/settings.ts';
 import { collect } from '../../../src/base/index.ts';
+import { hmacKey } from '../../../src/gateway/s3/auth/hmac.ts';
 import { ChunkSignatures } from '../../../src/gateway/s3/auth/signature-v4.ts';
 import { openBody } from '../../../src/gateway/s3/body/body.ts';
 import { CHECKSUM_ALGORITHMS, checksumHeader, createChecksum } from '../../../src/gateway/s3/body/checksums.ts';
@@ -19,7 +20,7 @@ import { hasStatement, isPublicPolicy, readersOf } from '../../../src/objects/po
 import type { Mutator } from '../mutator.ts';
 import { checkStream, mustSucceed } from '../oracle.ts';
 
-const KEY = createSecretKey(Buffer.alloc(32));
+const KEY = Buffer.alloc(32);
 const SIGNED = { timestamp: '20260131T120000Z', scope: '20260131/region/s3/aws4_request', signature: '0'.repeat(64) };
 
 export function fuzzChunks(mutator: Mutator): Promise<void> {
@@ -56,7 +57,7 @@ export function fuzzChunks(mutator: Mutator): Promise<void> {
   const stream = mutator.bytes(Buffer.from(mutator.text(`${mutator.list(lines, 0.2).join('\r\n')}\r\n\r\n`, 0.4)), 0.2);
   return checkStream(mutator, stream, async (pieces) => {
     const request = { method: 'PUT', headers, allHeaders: headers, query: new Map() };
-    const body = openBody(request, ReadableStream.from(pieces), () => new ChunkSignatures(KEY, SIGNED));
+    const body = openBody(request, ReadableStream.from(pieces), () => new ChunkSignatures(hmacKey(KEY), SIGNED));
     const received = Buffer.concat(await collect(body.chunks));
     // A signature or a checksum covers each body, unless the damage has turned it into a plain one.
     if (headers['x-amz-content-sha256'] === payload) assert.deepEqual(received, data);

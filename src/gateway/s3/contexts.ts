@@ -15,8 +15,9 @@ export async function openContext(request: S3Request, access: RouteAccess): Prom
     if (identity === null) throw new S3Error('AccessDenied', 'The request must be signed.');
     return openIn(identity.account, request, access);
   }
-  const isRecent = identity !== null && ownBuckets.has(identity.account, bucket);
-  if (identity !== null && (isRecent || (verifiesBucket(request) && ownBuckets.had(identity.account, bucket)))) {
+  const remembered = identity && ownBuckets.find(identity.account, bucket);
+  const isRecent = remembered === 'recent';
+  if (identity !== null && (isRecent || (remembered === 'expired' && verifiesBucket(request)))) {
     const context = await openIn(identity.account, request, access);
     // A request that skips the lookup has no records at all.
     if (context.found.container !== null || (isRecent && context.found.account === null)) return context;

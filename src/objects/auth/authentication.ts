@@ -185,7 +185,8 @@ export class Authentication {
     const signer = await this.findSigner(accessKey);
     if (signer === null) return 'unknown';
     if (!isSignedWith(signer.secretKey)) return 'mismatch';
-    this.signers.set(accessKey, { signer, ...stamp });
+    // The access key is copied, because a substring keeps its whole header in memory, and is slower to compare.
+    this.signers.set(structuredClone(accessKey), { signer, ...stamp });
     return signer;
   }
 

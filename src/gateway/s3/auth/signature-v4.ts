@@ -1,9 +1,9 @@
 /** AWS signature version 4: in the `Authorization` header, in a presigned URL, on chunks, and on a form's policy. */
-import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
-import { BoundedMap } from '../../../base/index.ts';
+import { hash } from 'node:crypto';
 import { firstHeader } from '../../object-http/exchange.ts';
 import { S3Error } from '../errors.ts';
 import { canonicalPaths, canonicalQuery } from './canonical.ts';
+import { type HmacKey, hmac } from './hmac.ts';
 import {
   AMZ_PREFIX,
   CDN_REQUEST_ID,
@@ -19,6 +19,7 @@ import {
   signedValue,
   UNSIGNED_PAYLOAD,
 } from './signed-request.ts';
+import { SigningKeys } from './signing-keys.ts';
 
 export const ALGORITHM = 'AWS4-HMAC-SHA256';
 const V4_PARAMETERS = ['Algorithm', 'Credential', 'Date', 'Expires', 'SignedHeaders', 'Signature'].map(
@@ -29,7 +30,8 @@ const EMPTY_SHA256 = hash('sha256', '');
 /** The region is free. Its length is limited because it is part of a cache key. */
 const CREDENTIAL = /^([^/]*)\/(\d{8}\/[^/]{0,64}\/s3\/aws4_request)$/;
 const TIMESTAMP = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
-const MAX_SIGNING_KEYS = 20_000;
+
+const signingKeys = new SigningKeys();
 
 type MalformedCode = 'AuthorizationHeaderMalformed' | 'AuthorizationQueryParametersError' | 'InvalidArgument';
 
@@ -64,7 +66,7 @@ export function headerSignatureV4(request: SignedRequest, parameters: string, wa
   return {
     accessKey,
     isSignedWith: signatureTest(request, fields),
-    chunkSignatures: (secretKey) => new ChunkSignatures(signingKey(secretKey, scope), fields),
+    chunkSignatures: (secretKey) => new ChunkSignatures(signingKeys.get(secretKey, scope), fields),
   };
 }
 
@@ -112,7 +114,7 @@ export function policySignatureV4(policy: string, credential: string, timestamp:
   const { accessKey, scope } = parseCredential(credential, timestamp, 'InvalidArgument');
   return {
     accessKey,
-    isSignedWith: (secretKey) => isSameSignature(signature, sign(signingKey(secretKey, scope), policy)),
+    isSignedWith: (secretKey) => isSameSignature(signature, hmac(signingKeys.get(secretKey, scope), policy)),
   };
 }
 
@@ -137,7 +139,7 @@ function signatureTest(request: SignedRequest, fields: Fields): Signature['isSig
   refuseUnsignedHeaders(request, new Set(names), names.length);
   const query = canonicalQuery(request);
   return (secretKey) => {
-    const key = signingKey(secretKey, scope);
+    const key = signingKeys.get(secretKey, scope);
     for (const { host, path: rawPath } of request.locations) {
       let headers = '';
       for (const name of names)
@@ -146,7 +148,7 @@ function signatureTest(request: SignedRequest, fields: Fields): Signature['isSig
         for (const bytes of encodingsOf(
           `${request.method}\n${path}\n${query}\n${headers}\n${signedHeaders}\n${payload}`,
         ))
-          if (isSameSignature(signature, sign(key, `${ALGORITHM}\n${timestamp}\n${scope}\n${hash('sha256', bytes)}`)))
+          if (isSameSignature(signature, hmac(key, `${ALGORITHM}\n${timestamp}\n${scope}\n${hash('sha256', bytes)}`)))
             return true;
       }
     }
@@ -165,31 +167,13 @@ function refuseUnsignedHeaders({ headers }: SignedRequest, signed: ReadonlySet<s
       throw refuse(name);
 }
 
-/**
- * Deriving a key costs four HMACs, and an HMAC is eight times faster with a `KeyObject` than with bytes. An entry is
- * found only with its secret key, so none can outlive a revocation.
- */
-const signingKeys = new BoundedMap<string, KeyObject>(MAX_SIGNING_KEYS);
-
-function signingKey(secretKey: string, scope: string): KeyObject {
-  const id = `${secretKey}/${scope}`;
-  let key = signingKeys.get(id);
-  if (key !== undefined) return key;
-  key = createSecretKey(`AWS4${secretKey}`, 'utf8');
-  for (const part of scope.split('/')) key = createSecretKey(createHmac('sha256', key).update(part).digest());
-  signingKeys.set(id, key);
-  return key;
-}
-
-const sign = (key: KeyObject, text: string) => createHmac('sha256', key).update(text).digest('hex');
-
 /** Verifies the signatures in an `aws-chunked` body. Each one covers its predecessor, starting with the request's. */
 export class ChunkSignatures {
-  private readonly key: KeyObject;
+  private readonly key: HmacKey;
   private readonly context: string;
   private previous: string;
 
-  constructor(key: KeyObject, { timestamp, scope, signature }: Pick<Fields, 'timestamp' | 'scope' | 'signature'>) {
+  constructor(key: HmacKey, { timestamp, scope, signature }: Pick<Fields, 'timestamp' | 'scope' | 'signature'>) {
     this.key = key;
     this.context = `${timestamp}\n${scope}`;
     this.previous = signature;
@@ -204,7 +188,7 @@ export class ChunkSignatures {
   }
 
   private verify(kind: 'PAYLOAD' | 'TRAILER', content: string, signature: string): void {
-    const expected = sign(this.key, `${ALGORITHM}-${kind}\n${this.context}\n${this.previous}\n${content}`);
+    const expected = hmac(this.key, `${ALGORITHM}-${kind}\n${this.context}\n${this.previous}\n${content}`);
     if (!isSameSignature(signature, expected))
       throw new S3Error('SignatureDoesNotMatch', 'A part of the body does not match its signature. Send it again.');
     this.previous = expected;

@@ -18,13 +18,11 @@ export class OwnBuckets {
     this.clock = clock;
   }
 
-  has(account: string, bucket: string): boolean {
-    return (this.untilMs.get(`${account}/${bucket}`) ?? 0) > this.clock.nowMs();
-  }
-
-  /** Also true for an entry that has expired. The caller must verify it. */
-  had(account: string, bucket: string): boolean {
-    return this.untilMs.has(`${account}/${bucket}`);
+  /** The caller must verify an entry that has expired. */
+  find(account: string, bucket: string): 'recent' | 'expired' | null {
+    const untilMs = this.untilMs.get(`${account}/${bucket}`);
+    if (untilMs === undefined) return null;
+    return untilMs > this.clock.nowMs() ? 'recent' : 'expired';
   }
 
   remember(account: string, bucket: string): void {
