@@ -10,6 +10,7 @@
  * With `--s3` one node runs against one node each of MinIO and Garage, over S3, for 1.5 seconds a turn. Both must be on
  * the PATH (`micromamba create --prefix DIR --channel conda-forge minio-server garage`). Two more cases measure the
  * gateway's peak memory during an upload of 5 GiB. `--processes N` sets `objects.processes`. It needs 20 GiB of space.
+ * `--peer MinIO` or `--peer Garage` leaves the other one out.
  * With `--s3 --store rados` the peer is radosgw, and those two cases do not run. The block cache is off, because
  * radosgw has none.
  *
@@ -21,7 +22,7 @@
  * slow clients, 64 uploaders and one client that lists use its node, and while they use another cluster.
  * `--only keys` compares small requests to a cluster that has `--users` (1,900) accounts of five keys each with those
  * to a cluster that has one key, for 1.5 seconds a turn: first from one of the keys, then from all in turn. With
- * `--against`, the other cluster has the same accounts, with one key each.
+ * `--against`, the other cluster has the same accounts, with one key each. `--case NAME` selects among these cases.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -109,6 +110,8 @@ interface Case {
 const putLarge = (client: Client, name: string) => LARGE_BODIES.use((body) => client.ask('PUT', name, body));
 const putSmall = (client: Client, name: string) => client.ask('PUT', name, randomBytes(SMALL_BYTES));
 
+const S3_PEERS = { MinIO: startMinio, Garage: startGarage };
+
 const LEAST_OF_VERSION = 0.9;
 const LEAST_WITH_KEYS = 0.95;
 const KEYS_PER_USER = 5;
@@ -190,16 +193,18 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     against: { type: 'string' },
     s3: { type: 'boolean', default: false },
     users: { type: 'string', default: '1900' },
+    peer: { type: 'string' },
+    case: { type: 'string', default: '' },
     processes: { type: 'string', default: '1' },
   } as const;
   const { only, store, against, s3, ...given } = parseArgs({ args: [...args], options }).values;
   const settings = {
-    only,
+    only: only === 'keys' ? given.case : only,
     seconds: Number(given.seconds ?? (s3 || only === 'keys' ? 1.5 : 3)),
     turns: Number(given.turns),
   };
   if (s3 && against !== undefined) throw new Error('--against does not work with --s3; `--only keys` compares over S3');
-  if (s3) return overS3(settings, Number(given.processes), store === 'rados');
+  if (s3) return overS3(settings, Number(given.processes), store === 'rados', given.peer);
   return inDirectory((directory) => {
     if (only === 'growth') return withCluster(directory, measureGrowth);
     if (only === 'keys')
@@ -221,7 +226,9 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
 }
 
-function overS3(settings: Settings, processes: number, isOnCeph: boolean): Promise<BenchResult[]> {
+function overS3(settings: Settings, processes: number, isOnCeph: boolean, peer?: string): Promise<BenchResult[]> {
+  const peers = Object.entries(S3_PEERS).filter(([name]) => name === (peer ?? name));
+  if (peers.length === 0) throw new Error(`--peer must be ${Object.keys(S3_PEERS).join(' or ')}`);
   requireS3Peers(isOnCeph);
   return interruptible(async ({ atEnd, signal }) => {
     const directory = mkdtempSync(join(tmpdir(), 'bench-'));
@@ -231,10 +238,7 @@ function overS3(settings: Settings, processes: number, isOnCeph: boolean): Promi
       ? await startS3OnCeph(directory, processes, atEnd)
       : [await startS3Node(directory, processes, atEnd)];
     if (!isOnCeph && cases.length > 0)
-      servers.push(
-        await startMinio(join(directory, 'minio'), atEnd),
-        await startGarage(join(directory, 'garage'), atEnd),
-      );
+      for (const [name, start] of peers) servers.push(await start(join(directory, name.toLowerCase()), atEnd));
     const systems = await Promise.all(servers.map((server) => prepareS3(server, signal)));
     atEnd(() => systems.forEach(({ client }) => void client.close()));
     const results: BenchResult[] = [];
@@ -308,6 +312,8 @@ async function measureKeys(many: Cluster, one: Cluster, users: number, peerUsers
     ] as const) {
       const clients = tenants.map((each) => inTurn(each[protocol].slice(0, active)));
       for (const each of CASES.filter(({ name }) => name.endsWith('4 KiB')).reverse()) {
+        const name = `${protocol} ${each.name}, ${label}`;
+        if (!name.includes(settings.only)) continue;
         // The CPU time includes idle use, which more users could raise.
         const systems = [many, one].map((cluster, place) => ({
           client: clients[place]!,
@@ -315,9 +321,7 @@ async function measureKeys(many: Cluster, one: Cluster, users: number, peerUsers
           idle: 0,
           made: 1,
         }));
-        results.push(
-          ...(await compare({ ...each, name: `${protocol} ${each.name}, ${label}` }, bars, systems, settings)),
-        );
+        results.push(...(await compare({ ...each, name }, bars, systems, settings)));
       }
       for (const client of clients) client.close();
     }
