@@ -1,15 +1,18 @@
-/** The small reads and writes of a process whose event loop must never wait for the disk. */
+/** The small reads, writes and syncs of a process whose event loop must never wait for the disk. */
 import type { Log } from '../../base/index.ts';
 import type { FileStoreParts } from './parts.ts';
 import { NativeReads } from './reads/native-reads.ts';
 import { findReadHelper } from './reads/read-helper.ts';
 import type { SmallReads } from './reads/small-reads.ts';
+import { withSyncThread } from './sync/sync-thread.ts';
 import { type FileSystem, systemFiles } from './system/file-system.ts';
 import { type TransferDone, writeWhole } from './system/transfer.ts';
 import { WriteThread } from './write-thread.ts';
 
 /** What is absent runs in libuv's thread pool. */
 export interface SmallTransfers {
+  /** Replaces `systemFiles`, below the pin and the reserve. */
+  readonly localFiles?: FileSystem;
   readonly smallReads?: SmallReads;
   readonly writeThread?: WriteThread;
 }
@@ -19,7 +22,11 @@ export function openSmallTransfers(directory: string, log: Log): SmallTransfers 
   const helper = findReadHelper(directory, log);
   if (helper === null) return {};
   const writeThread = new WriteThread(helper);
-  return { smallReads: new NativeReads(helper, systemFiles, log), ...(writeThread.status === 0 && { writeThread }) };
+  return {
+    localFiles: withSyncThread(systemFiles, helper),
+    smallReads: new NativeReads(helper, systemFiles, log),
+    ...(writeThread.status === 0 && { writeThread }),
+  };
 }
 
 /**

@@ -134,9 +134,9 @@ export async function openFileStore(
   reserve: Reserve | null,
   isNfs: boolean,
 ): Promise<BlockStore & Pick<NodeStore, 'checkAccess'>> {
-  const { directory, sharedDirectory } = options;
+  const { directory, sharedDirectory, localFiles = systemFiles } = options;
   const isShared = sharedDirectory === true;
-  const plain = completingInPlace(pinnedFiles(isNfs ? nfsFiles : systemFiles, pin), pin);
+  const plain = completingInPlace(pinnedFiles(isNfs ? nfsFiles : localFiles, pin), pin);
   const system = options.servesGuests === false && !isShared ? withBriefCalls(plain, options.clock) : plain;
   const viewFor = (use: ReserveUse): FileSystem => {
     const files = filesFor(use, system, reserve, isShared || options.neverBlocks === true);

@@ -10,7 +10,8 @@ import { NativeReads } from '../../../src/blocker/file/reads/native-reads.ts';
 import { loadReadHelper, type ReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
 import { RING_SLOTS } from '../../../src/blocker/file/reads/read-ring.ts';
 import { openSmallTransfers } from '../../../src/blocker/file/small-transfers.ts';
-import { systemFiles } from '../../../src/blocker/file/system/file-system.ts';
+import { withSyncThread } from '../../../src/blocker/file/sync/sync-thread.ts';
+import { type FileSystem, systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import { WRITE_SLOTS, WriteThread } from '../../../src/blocker/file/write-thread.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
 import { done, expectBytes, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
@@ -28,6 +29,7 @@ const PAGE = 4096;
 let helper: ReadHelper;
 let smallReads: NativeReads;
 let writeThread: WriteThread;
+let localFiles: FileSystem;
 let hasRing = false;
 /** Treats every page as missing from the page cache. */
 let misses = false;
@@ -52,6 +54,7 @@ function buildAndLoad(): void {
   };
   smallReads = new NativeReads(watched, { read }, silentLog);
   writeThread = new WriteThread(helper);
+  localFiles = withSyncThread(systemFiles, helper);
 }
 
 function ringTests(): void {
@@ -159,7 +162,7 @@ requireTools(['cc'])('the read helper', () => {
   for (const missing of [false, true]) {
     const open = () => {
       misses = missing;
-      return openTwice({ smallReads, writeThread, neverBlocks: true, takeovers: new Turns() });
+      return openTwice({ smallReads, writeThread, localFiles, neverBlocks: true, takeovers: new Turns() });
     };
     blockStoreContract(missing ? 'file, nothing cached' : 'file', open, { guardsObjects: false, randomRuns: 5 });
   }

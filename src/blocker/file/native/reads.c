@@ -322,6 +322,12 @@ static int open_lane(napi_env env, napi_callback_info info, struct lane* lane) {
   return status;
 }
 
+static void enqueue(struct lane* lane, struct transfer transfer) {
+  if (lane->queued == lane->reported) uv_ref(lane->poll);
+  lane->transfers[lane->queued & (lane->entries - 1)] = transfer;
+  lane->queued++;
+}
+
 // The lane of these two functions is their data.
 static napi_value queue_transfer(napi_env env, napi_callback_info info) {
   napi_value values[6];
@@ -334,10 +340,8 @@ static napi_value queue_transfer(napi_env env, napi_callback_info info) {
     return to_number(env, -EINVAL);
   struct lane* lane = data;
   if (lane->queued - lane->reported == lane->entries) return to_number(env, -EBUSY);
-  if (lane->queued == lane->reported) uv_ref(lane->poll);
   transfer.slot = (int32_t)slot;
-  lane->transfers[lane->queued & (lane->entries - 1)] = transfer;
-  lane->queued++;
+  enqueue(lane, transfer);
   return to_number(env, 0);
 }
 
@@ -363,6 +367,32 @@ static struct lane writes = {.run_round = write_queued};
 
 static napi_value open_writer(napi_env env, napi_callback_info info) {
   return to_number(env, open_lane(env, info, &writes));
+}
+
+// ---- The lane for one sync at a time ----
+
+static void sync_queued(struct lane* lane) {
+  int fd = start_transfer(lane)->fd;
+  complete(lane, 0, TEMP_FAILURE_RETRY(fdatasync(fd)) < 0 ? -errno : 0);
+}
+
+static struct lane syncs = {.run_round = sync_queued};
+
+static napi_value open_syncer(napi_env env, napi_callback_info info) {
+  return to_number(env, open_lane(env, info, &syncs));
+}
+
+static napi_value start_sync(napi_env env, napi_callback_info info) {
+  napi_value value;
+  size_t count = 1;
+  int64_t fd;
+  if (napi_get_cb_info(env, info, &count, &value, NULL, NULL) || napi_get_value_int64(env, value, &fd) || fd < 0 ||
+      fd > INT32_MAX || syncs.env != env)
+    return to_number(env, -EINVAL);
+  if (syncs.queued != syncs.reported) return to_number(env, -EBUSY);
+  enqueue(&syncs, (struct transfer){.fd = (int)fd});
+  request_round(&syncs);
+  return to_number(env, (int32_t)collect(&syncs));
 }
 
 // ---- The lane for reads, with an io_uring ----
@@ -480,6 +510,8 @@ __attribute__((visibility("default"))) napi_value napi_register_module_v1(napi_e
   export_function(env, exports, "openWriter", open_writer, NULL);
   export_function(env, exports, "queueWrite", queue_transfer, &writes);
   export_function(env, exports, "submitWrites", submit_transfers, &writes);
+  export_function(env, exports, "openSyncer", open_syncer, NULL);
+  export_function(env, exports, "startSync", start_sync, NULL);
   export_function(env, exports, "peerPid", peer_pid, NULL);
   return exports;
 }

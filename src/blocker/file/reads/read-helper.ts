@@ -23,6 +23,10 @@ export interface ReadHelper {
   openWriter(results: Int32Array, completed: (count: number) => void): number;
   queueWrite(fd: number, data: Uint8Array, offset: number, length: number, position: number, slot: number): number;
   submitWrites(): number;
+  /** Starts the one sync thread of this process. `results` has one pair. */
+  openSyncer(results: Int32Array, completed: () => void): number;
+  /** Starts `fdatasync`, unless one is in flight. Returns 1 if `results` has its pair already, otherwise 0. */
+  startSync(fd: number): number;
   /** Returns the process that has connected a Unix socket (`SO_PEERCRED`), or 0 if another pid namespace hides it. */
   peerPid(fd: number): number;
 }
