@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the optional memory trimmer (src/daemon/native). With --if-possible, as `npm ci` calls it, a missing compiler
+# Builds the optional memory trimmer (src/base/native). With --if-possible, as `npm ci` calls it, a missing compiler
 # or a failed compilation is not an error.
 exec sh "$(dirname "$0")/build-addon.sh" "the memory trimmer" \
-  src/daemon/native/trim.c build/archipelago_trim.node "$@"
+  src/base/native/trim.c build/archipelago_trim.node "$@"

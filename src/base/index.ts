@@ -139,6 +139,7 @@ export { backupSnapshotName, formatTemplateName, replayCloneName, temporaryKindO
 export { abbreviate, escapeJsonControls, NOT_IN_XML, plural, shortList } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';
+export { loadTrimmer, type Trimmer } from './trimmer.ts';
 export { nextTurn, Turns } from './turns.ts';
 export {
   type AccountReset,

@@ -1,14 +1,15 @@
 /** What the long-running processes of a node have in common. */
 import { flushCompileCache } from 'node:module';
-import type { Log } from '../base/index.ts';
+import { type Log, loadTrimmer } from '../base/index.ts';
 import { dieOnBugs } from './log.ts';
-import { trimRegularly } from './trim.ts';
+import { scheduleTrims } from './trim.ts';
 
 /** Prepares this process to crash, be killed or run for months. Its modules must be loaded. */
 export function becomeDaemonProcess(log: Log): void {
   dieOnBugs(log);
   saveCompiledModules();
-  trimRegularly(log);
+  const trimmer = loadTrimmer();
+  if (trimmer !== null) scheduleTrims(trimmer);
 }
 
 /**

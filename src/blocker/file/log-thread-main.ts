@@ -1,6 +1,6 @@
 /** The entry point of the worker thread of `log/thread.ts`. A running node loads this path after an upgrade. */
 import { parentPort, workerData } from 'node:worker_threads';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, loadTrimmer } from '../../base/index.ts';
 import { executeLogTask } from './log/tasks.ts';
 import type { LogPlace, LogRequest, LogResponse } from './log/thread.ts';
 import type { LogParts } from './parts.ts';
@@ -33,3 +33,5 @@ function respond({ task, args }: LogRequest): LogResponse {
 
 parentPort?.on('message', (request: LogRequest) => parentPort?.postMessage(respond(request)));
 parentPort?.postMessage('ready');
+// The thread allocates too little for V8 ever to collect what the loading of its modules has left.
+loadTrimmer()?.compactHeap();

@@ -9,8 +9,8 @@ import { ROOT } from '../tiers.ts';
 const scriptFor = (value: string, count: number, call: string, measure: string) => `
   import { setTimeout as sleep } from 'node:timers/promises';
   import { getHeapStatistics } from 'node:v8';
-  import { loadTrimmer } from ${JSON.stringify(join(ROOT, 'src/daemon/trim.ts'))};
-  const trimmer = loadTrimmer(${JSON.stringify(ROOT)});
+  import { loadTrimmer } from ${JSON.stringify(join(ROOT, 'src/base/trimmer.ts'))};
+  const trimmer = loadTrimmer();
   const values = Array.from({ length: ${count} }, () => ${value});
   gc();
   for (let at = 0; at < values.length; at++) if (at % 10 !== 0) values[at] = null;

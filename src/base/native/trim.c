@@ -1,4 +1,4 @@
-// Returns free pages to the kernel, for which Node has no call. `../trim.ts` describes the functions.
+// Returns free pages to the kernel, for which Node has no call. `../trimmer.ts` describes the functions.
 #include <malloc.h>
 #include <pthread.h>
 #include <stdbool.h>
