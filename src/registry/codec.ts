@@ -17,20 +17,22 @@ const TYPE_BYTES = 48;
 
 type Type = Command['type'];
 
-const entries = Object.entries(COMMANDS);
-/** The type is the first key of every command. */
-const [first, ...others] = entries.map(([type, { fields }]) =>
-  z.strictObject({ type: z.literal(type), ...fields, ...(acceptsBasis(type) && { basis: basis.exactOptional() }) }),
-);
-const command = z.discriminatedUnion('type', [first!, ...others]) as unknown as z.ZodType<Command>;
+/** The type is the first key of every command. Built on first use, because many processes decode no command. */
+const command = z.lazy(() => {
+  const [first, ...others] = Object.entries(COMMANDS).map(([type, { fields }]) =>
+    z.strictObject({ type: z.literal(type), ...fields, ...(acceptsBasis(type) && { basis: basis.exactOptional() }) }),
+  );
+  return z.discriminatedUnion('type', [first!, ...others]);
+}) as unknown as z.ZodType<Command>;
 
 /** Version 0.5.0 refuses a result with a reason, so only the rules of level 6 and above may give one. */
 const failure = z.strictObject({ error: errorBody.extend({ reason: z.string().exactOptional() }) });
-const results = Object.fromEntries(
-  entries.map(([type, { value }]) => [type, z.union([z.strictObject({ ok: value }), failure])]),
-) as unknown as {
-  readonly [Of in Type]: z.ZodType<CommandResult<CommandValues[Of]>>;
-};
+const results: Partial<Record<Type, z.ZodType>> = {};
+
+function resultSchemaOf<Of extends Type>(type: Of): z.ZodType<CommandResult<CommandValues[Of]>> {
+  results[type] ??= z.union([z.strictObject({ ok: COMMANDS[type].value }), failure]);
+  return results[type] as z.ZodType<CommandResult<CommandValues[Of]>>;
+}
 
 /** Throws `invalid-argument` if a field has the wrong type, such as a size that is not a number. */
 export function encodeCommand(value: Command): Uint8Array {
@@ -94,10 +96,10 @@ export function encodeResult<Of extends Type>(
   result: CommandResult<CommandValues[Of]>,
   level: number,
 ): Uint8Array {
-  return packChecked(results[type], result, level, `result of ${type}`);
+  return packChecked(resultSchemaOf(type), result, level, `result of ${type}`);
 }
 
 /** Throws `unsupported-version` or `corrupt`. A rejected command's error is returned as a result, not thrown. */
 export function decodeResult<Of extends Type>(type: Of, bytes: Uint8Array): CommandResult<CommandValues[Of]> {
-  return unpack(results[type], bytes, `result of ${type}`);
+  return unpack(resultSchemaOf(type), bytes, `result of ${type}`);
 }
