@@ -100,7 +100,7 @@ export default {
         pathNot: [
           '^src/$1/',
           '^src/[^/]+/index\\.ts$',
-          '^src/(registry/generations|objects/index-process)\\.ts$',
+          '^src/(registry/generations|objects/(index|control)-process)\\.ts$',
           PORTABLE,
         ],
       },

@@ -13,7 +13,7 @@ import {
   IndexRequests,
   type ListQuery,
   listInParts,
-} from '../objects/index.ts';
+} from '../objects/control-process.ts';
 import {
   Channel,
   type ChannelPeer,

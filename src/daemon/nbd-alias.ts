@@ -7,7 +7,7 @@
 import { lstatSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, hostPaths, type Log, pathExists, serviceNodes, writeAtomically } from '../base/index.ts';
-import { loadConfig, type NodeConfig } from './config.ts';
+import type { NodeConfig } from './config.ts';
 import { nodePaths, resolvedPath } from './layout.ts';
 
 export const NBD_ALIAS = '/run/archipelago/nbd.sock';
@@ -17,6 +17,9 @@ export const NBD_ALIAS = '/run/archipelago/nbd.sock';
  * exclusive opens belong to one node, and another cluster has other volumes under the same names.
  */
 export const ALIAS_MARKER = 'nbd-alias';
+
+/** `loadConfig`. It is a parameter so that a data process, which only reads the state, does not load its schemas. */
+type LoadConfig = (file: string) => NodeConfig;
 
 export class NbdAlias {
   private readonly config: NodeConfig;
@@ -33,9 +36,9 @@ export class NbdAlias {
   }
 
   /** Creates the link if it belongs to this node. A failure is only logged, because the node's own socket works. */
-  publish(log: Pick<Log, 'warn'>): void {
+  publish(log: Pick<Log, 'warn'>, loadConfig: LoadConfig): void {
     try {
-      if (this.configFiles.length === 0 || !this.isOwner()) return;
+      if (this.configFiles.length === 0 || !this.isOwner(loadConfig)) return;
       const marker = markerOf(this.config.file);
       if (!pathExists(marker)) writeAtomically(marker, `${this.path} leads to this node.\n`);
       if (this.leadsTo(this.config)) return;
@@ -78,8 +81,8 @@ export class NbdAlias {
     return nbd.socket.startsWith(`${dataDirectory}/`) || words(nbd.socket).includes(words(name));
   }
 
-  private isOwner(): boolean {
-    const nodes = this.configFiles.flatMap((file) => this.configIn(file));
+  private isOwner(loadConfig: LoadConfig): boolean {
+    const nodes = this.configFiles.flatMap((file) => this.configIn(file, loadConfig));
     // A link would keep that node's front from binding its socket.
     if (nodes.some(({ nbd }) => entryOf(nbd.socket) === entryOf(this.path))) return false;
     const marked = nodes.find(({ file }) => pathExists(markerOf(file)));
@@ -90,7 +93,7 @@ export class NbdAlias {
     throw new ArchipelagoError('exists', `${this.path} exists, and belongs to no node of this host`);
   }
 
-  private configIn(file: string): NodeConfig[] {
+  private configIn(file: string, loadConfig: LoadConfig): NodeConfig[] {
     if (file === this.config.file) return [this.config];
     try {
       return pathExists(file) ? [loadConfig(file)] : [];

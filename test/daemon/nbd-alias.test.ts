@@ -28,7 +28,7 @@ function configure(name: string, socket = 'nbd.sock'): void {
 
 function start(name: string, data = join(root, 'data')): string {
   const alias = new NbdAlias(loadConfig(inNode(name, 'node.toml')), { data, units: root }, path());
-  alias.publish(log);
+  alias.publish(log, loadConfig);
   return alias.state();
 }
 

@@ -41,6 +41,10 @@ it('a node and a command load only what they use', async () => {
     expect.soft(urls.filter((url) => url.startsWith('file:')).length, words).toBeLessThanOrEqual(maxFiles);
   };
   check('volume ls', 155, /node_modules\/(?!commander\/)|^node:(crypto|zlib|http)$/);
-  check('node start', 2500, /node_modules\/(ajv|@aws-sdk|@grpc)\/|src\/gateway\/(s3|cli\/volumes)\//);
-  check('data/main.ts', 1600, /node_modules\/(fastify|commander|level)\/|src\/(raft|objects\/operations\/objects\.ts)/);
+  check(
+    'node start',
+    2300,
+    /node_modules\/(ajv|@aws-sdk|@grpc)\/|src\/(gateway\/(s3|cli\/volumes)\/|objects\/index\.ts)/,
+  );
+  check('data/main.ts', 1600, /node_modules\/(fastify|commander|level|smol-toml)\/|src\/(raft|objects\/index\.ts)/);
 });

@@ -7,7 +7,7 @@ import type { CliHandlers } from '../../api/host/commands.ts';
 import { type Log, withTimeout } from '../../base/index.ts';
 import { installedCipher } from '../../blocker/index.ts';
 import { systemClock } from '../../daemon/clock.ts';
-import type { NodeConfig } from '../../daemon/config.ts';
+import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
 import { becomeDaemonProcess, saveCompiledModules } from '../../daemon/daemon-process.ts';
 import { raiseDiskPriority } from '../../daemon/disk-priority.ts';
 import { FrontLink } from '../../daemon/front/link.ts';
@@ -83,7 +83,7 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   await serveHttp(node);
   saveCompiledModules();
   warnOfUnreachableSockets(config, log);
-  new NbdAlias(config).publish(log);
+  new NbdAlias(config).publish(log, loadConfig);
   node.prober.start();
   // Not earlier, because a scheduled backup calls the admin API.
   services.workers.start();

@@ -12,7 +12,7 @@ import {
   type ObjectKey,
   objectsIn,
   type Subdirectory,
-} from '../../objects/index.ts';
+} from '../../objects/control-process.ts';
 import { publicFlags } from './public-buckets.ts';
 
 /** Allows for a failover of the object index. */

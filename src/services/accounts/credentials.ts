@@ -13,7 +13,7 @@ import {
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RevocationOptions } from '../../cluster/revocations.ts';
-import * as objects from '../../objects/index.ts';
+import * as objects from '../../objects/control-process.ts';
 import { type Command, planCredentialChange, type User } from '../../registry/index.ts';
 import { Enrollment } from './enrollment.ts';
 import { People } from './people.ts';

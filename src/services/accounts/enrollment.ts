@@ -8,7 +8,7 @@ import {
   type Person,
   type PersonQuery,
   type PersonResult,
-} from '../../objects/index.ts';
+} from '../../objects/control-process.ts';
 import { isBlocked, type Registry, type User } from '../../registry/index.ts';
 import { AccountRemoval } from './removal.ts';
 import { newLink } from './sso-links.ts';

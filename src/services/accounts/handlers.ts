@@ -8,7 +8,7 @@ import type { AdminHandlers } from '../../api/handlers.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, type Clock, supports, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation } from '../../cluster/revocations.ts';
-import { type IndexCaller, quotaStatus } from '../../objects/index.ts';
+import { type IndexCaller, quotaStatus } from '../../objects/control-process.ts';
 import type { Registry } from '../../registry/index.ts';
 import { bucketHandlers } from './buckets.ts';
 import { recordChange } from './changes.ts';

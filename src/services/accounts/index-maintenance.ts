@@ -6,7 +6,7 @@ import { type Job, type JobControl, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, FEATURES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { runTask } from '../../daemon/tasks.ts';
-import { NO_INDEX_REPORT } from '../../objects/index.ts';
+import { NO_INDEX_REPORT } from '../../objects/control-process.ts';
 
 /** The lease of a dead owner expires well within this time. */
 const OWNER_RETRY = { timeoutMs: 30_000, intervalMs: 200 };

@@ -1,6 +1,6 @@
 /** Marks the public buckets of a list. */
 import { ArchipelagoError, type Clock, forEachBounded, type Log, withTimeout } from '../../base/index.ts';
-import { type IndexCaller, lookUpPublicAccess, objectCalls } from '../../objects/index.ts';
+import { type IndexCaller, lookUpPublicAccess, objectCalls } from '../../objects/control-process.ts';
 
 const PARALLEL_LOOKUPS = 8;
 /** `top` and the dashboard repeat their lookups every few seconds. */

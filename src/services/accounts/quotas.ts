@@ -3,7 +3,7 @@ import type { QuotaView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { type AccountRecord, type IndexCaller, quotaStatus } from '../../objects/index.ts';
+import { type AccountRecord, type IndexCaller, quotaStatus } from '../../objects/control-process.ts';
 import { recordChange } from './changes.ts';
 
 export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {

@@ -15,7 +15,7 @@ import {
   objectsIn,
   REMOVED_AT_ONCE,
   REVOCATION_MS,
-} from '../../objects/index.ts';
+} from '../../objects/control-process.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
 import type { IdLookup } from '../../registry/index.ts';
 import { identifyAccounts } from './identities.ts';

@@ -1,6 +1,6 @@
 /** Lists what the holder of a leaked key may have set, but what a reset cannot tell from the tenant's own settings. */
 import { abbreviate, type ResetReport, type ReviewItem } from '../../base/index.ts';
-import * as objects from '../../objects/index.ts';
+import * as objects from '../../objects/control-process.ts';
 import type { User } from '../../registry/index.ts';
 import { EVERYTHING, forEachBucket } from './url-keys.ts';
 

@@ -1,7 +1,7 @@
 /** Revokes the shares of a name whose holder changes, so that a new account or user inherits no access. */
 
 import { supports } from '../../base/index.ts';
-import { GROUP_HEADER, type IndexCaller } from '../../objects/index.ts';
+import { GROUP_HEADER, type IndexCaller } from '../../objects/control-process.ts';
 import type { Registry } from '../../registry/index.ts';
 import { whileVacant } from './vacancy.ts';
 

@@ -7,7 +7,7 @@ import {
   type IndexCaller,
   LISTED_AT_ONCE,
   TEMPORARY_URL_KEY,
-} from '../../objects/index.ts';
+} from '../../objects/control-process.ts';
 
 export const EVERYTHING = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
 const PARALLEL_BUCKETS = 8;

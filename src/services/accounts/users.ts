@@ -18,7 +18,7 @@ import {
   newKey,
   REVOCATION_MS,
   s3KeysOf,
-} from '../../objects/index.ts';
+} from '../../objects/control-process.ts';
 import { beforeUserRemoval } from '../../recovery/adoption/lost-users.ts';
 import type { User } from '../../registry/index.ts';
 import type { AccountRemoval } from './removal.ts';

@@ -1,6 +1,6 @@
 /** Makes the cleanup of a name conditional. `objects/index/name-cleanup.ts` explains the race that this prevents. */
 import { supports } from '../../base/index.ts';
-import { CLEANUP_CALLS, type Cleanup, type IndexCaller } from '../../objects/index.ts';
+import { CLEANUP_CALLS, type Cleanup, type IndexCaller } from '../../objects/control-process.ts';
 import type { Registry } from '../../registry/index.ts';
 
 /** Returns a caller whose `CLEANUP_CALLS` succeed without an effect once their account or user exists. */

@@ -10,7 +10,7 @@ import { ArchipelagoError, requireFeature, retryUntil, supports } from '../../ba
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
-import { type IndexCaller, resumeDeletion } from '../../objects/index.ts';
+import { type IndexCaller, resumeDeletion } from '../../objects/control-process.ts';
 import { OBJECT_TRANSFER_JOB } from './object-methods.ts';
 
 /** Further transfers wait. */

@@ -5,7 +5,7 @@ import type { GatewayStatistics, LayoutRequest, ObjectDisk } from '../../cluster
 import { gatewayUrl } from '../../daemon/announced.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { sumTraffic, type TrafficOrder, type TrafficReport } from '../../gateway/object-http/traffic.ts';
-import { type CredentialService, type DamageCommand, RequestBudgets } from '../../objects/index.ts';
+import { type CredentialService, type DamageCommand, RequestBudgets } from '../../objects/control-process.ts';
 import type { RegistryChange } from '../../registry/index.ts';
 import { GatewayTotals } from '../metrics/gateway-totals.ts';
 import { ObjectChild, type ObjectChildOptions } from './child.ts';

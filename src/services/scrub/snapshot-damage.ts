@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 import type { SnapshotDamage } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
-import { isCopiedDamage, isTruncated, mayOmitCopiedDamage } from '../../objects/index.ts';
+import { isCopiedDamage, isTruncated, mayOmitCopiedDamage } from '../../objects/control-process.ts';
 import { healingStamp, MAX_DAMAGE_ENTRIES, type Registry, type VolumeRecord } from '../../registry/index.ts';
 
 type Records = Pick<Registry, 'damageEntries' | 'scrub' | 'byId'>;

@@ -5,7 +5,7 @@ import type { RestoredSetting } from '../../api/backups/site-state.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { REVOKED_HASH, requireFeature, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { s3KeyMaskFor } from '../../objects/index.ts';
+import { s3KeyMaskFor } from '../../objects/control-process.ts';
 import { commandBatches, type User } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import { identifyAccounts } from '../accounts/identities.ts';

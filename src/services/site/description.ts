@@ -11,7 +11,7 @@ import {
   withTimeout,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import { findKey, type IndexCaller, s3KeysOf, storedAccounts, type UserKey } from '../../objects/index.ts';
+import { findKey, type IndexCaller, s3KeysOf, storedAccounts, type UserKey } from '../../objects/control-process.ts';
 import {
   isBlocked,
   type Registry,

@@ -1,7 +1,7 @@
 /** The warnings for a new clone whose source is known to be damaged. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
-import { isCopiedDamage } from '../../objects/index.ts';
+import { isCopiedDamage } from '../../objects/control-process.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
 
 const SCRUB_HINT = '`archipelago scrub run` names all that is affected';

@@ -15,7 +15,7 @@ import {
   type ObjectKey,
   type ObjectRecord,
   type Refusal,
-} from '../../objects/index.ts';
+} from '../../objects/control-process.ts';
 import { isPublishable, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { authorizeOpenBucket } from './bucket-access.ts';
 import { parseObjectPath } from './clones.ts';

@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { ClusterAccess } from '../../../cluster/cluster-access.ts';
-import { type BucketIdentity, bucketsOf } from '../../../objects/index.ts';
+import { type BucketIdentity, bucketsOf } from '../../../objects/control-process.ts';
 import { digestOfUsers, type User } from '../../../registry/index.ts';
 import type { AccountOptions } from '../../accounts/handlers.ts';
 import { endAccess } from '../../accounts/users.ts';

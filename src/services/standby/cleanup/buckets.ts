@@ -15,7 +15,7 @@ import {
   readBucketSettings,
   removeCopy,
   scanNames,
-} from '../../../objects/index.ts';
+} from '../../../objects/control-process.ts';
 import type { Removal } from './removals.ts';
 import type { TargetChecks } from './target.ts';
 
