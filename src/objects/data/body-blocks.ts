@@ -37,8 +37,8 @@ export class BodyBlocks {
   /** A body of several blocks uses one of these two. */
   private ownHash: Hash | null = null;
   private threadHash: BodyHash | null = null;
-  /** The last block that was passed to the thread, and the MD5 up to its end. */
-  private hashing: { readonly buffer: Uint8Array; readonly md5: Promise<string> } | null = null;
+  /** The last blocks that were passed to the thread, oldest first, each with the MD5 up to its end. */
+  private readonly hashing: { readonly buffer: Uint8Array; readonly md5: Promise<string> }[] = [];
   private digest: string | null = null;
   /** The part of the last chunk that is not in a block yet. */
   private piece: Uint8Array = EMPTY;
@@ -77,7 +77,7 @@ export class BodyBlocks {
     if (length !== null && length !== this.size)
       throw new ArchipelagoError('invalid-argument', `the body ended after ${this.size} of ${length} bytes`);
     if (block !== null) return this.addToMd5(block.subarray(0, filled));
-    if (this.hashing !== null) this.digest = await this.hashing.md5;
+    if (this.hashing.length > 0) this.digest = await this.hashing.at(-1)!.md5;
     return null;
   }
 
@@ -89,10 +89,14 @@ export class BodyBlocks {
     return block;
   }
 
-  /** The thread has one block of a body at a time, so a fast client cannot fill the memory with waiting blocks. */
+  /**
+   * The thread has at most two blocks of a body, so a fast client cannot fill the memory with waiting blocks. The second
+   * one lets it keep pairing this body with another, without waiting for this thread.
+   */
   private async addInThread(hash: BodyHash, block: Uint8Array): Promise<Uint8Array> {
-    await this.hashing?.md5;
-    this.hashing = { buffer: this.held.at(-1)!, md5: hash.add(block) };
+    const { hashing } = this;
+    for (; hashing.length >= (this.options.memory.isPlentiful ? 2 : 1); hashing.shift()) await hashing[0]!.md5;
+    hashing.push({ buffer: this.held.at(-1)!, md5: hash.add(block) });
     return block;
   }
 
@@ -131,8 +135,10 @@ export class BodyBlocks {
     const buffer = this.held.shift();
     assert(buffer !== undefined, 'a block that is written was held');
     const { memory, tenant } = this.options;
-    if (this.hashing?.buffer === buffer) void this.hashing.md5.then(() => memory.give(buffer, tenant));
-    else memory.give(buffer, tenant);
+    // An earlier block may have had the same buffer.
+    const hashed = this.hashing.findLast((block) => block.buffer === buffer)?.md5;
+    if (hashed === undefined) memory.give(buffer, tenant);
+    else void hashed.then(() => memory.give(buffer, tenant));
   }
 
   /** Releases all memory. Must be called whether or not the upload has succeeded. */

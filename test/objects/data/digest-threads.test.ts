@@ -63,7 +63,7 @@ it('computes the MD5 of concurrent bodies that reuse the same buffers, and copie
   expect(openBody).toHaveBeenCalledTimes(3);
 });
 
-it('keeps a written block until it is hashed, and passes the thread one block at a time', async () => {
+it('keeps a written block until it is hashed, and passes the thread one block at a time if memory is scarce', async () => {
   const memory = new UploadMemory(2 * BLOCK_BYTES, BLOCK_BYTES, true);
   const hashed = Promise.withResolvers<string>();
   const [add, close] = [vi.fn(() => hashed.promise), vi.fn()];
@@ -78,4 +78,29 @@ it('keeps a written block until it is hashed, and passes the thread one block at
   await Promise.all([second, other]);
   await blocks.end();
   expect(close).toHaveBeenCalledOnce();
+});
+
+it('passes the thread two blocks while memory is plentiful, and keeps each until it is hashed', async () => {
+  const memory = new UploadMemory(32 * BLOCK_BYTES, BLOCK_BYTES, true);
+  const give = vi.spyOn(memory, 'give');
+  const hashes = Array.from({ length: 4 }, () => Promise.withResolvers<string>());
+  let added = 0;
+  const openBody = () => ({ add: () => hashes[added++]!.promise, close: () => undefined });
+  const blocks = blocksOf(Buffer.alloc(4 * BLOCK_BYTES), memory, { openBody });
+  const first = await blocks.next();
+  blocks.written();
+  hashes[0]!.resolve('');
+  await stateOf(hashes[0]!.promise);
+  expect((await blocks.next()) === first).toBe(true);
+  blocks.written();
+  await blocks.next();
+  blocks.written();
+  const fourth = blocks.next();
+  expect([await stateOf(fourth), added, give.mock.calls.length]).toEqual(['pending', 3, 1]);
+  hashes[1]!.resolve('');
+  await fourth;
+  expect([added, give.mock.calls.length]).toEqual([4, 2]);
+  hashes[2]!.resolve('of three blocks');
+  hashes[3]!.resolve('of all blocks');
+  expect([await blocks.next(), blocks.md5()]).toEqual([null, 'of all blocks']);
 });
