@@ -1,4 +1,5 @@
 /** Reads a range in chunks, ahead of its consumer. */
+import { countGarbage } from './garbage.ts';
 import type { SpareReads, SpareReadsUser } from './spare-reads.ts';
 
 /** Including the one that every reader has. */
@@ -39,7 +40,11 @@ class StartedRead {
   constructor(chunk: ChunkRead, buffer: Uint8Array | null) {
     this.buffer = buffer;
     this.result = chunk.read((length) => {
-      if (this.buffer === null || this.buffer.byteLength < length) this.buffer = Buffer.allocUnsafeSlow(length);
+      if (this.buffer === null || this.buffer.byteLength < length) {
+        // A scavenge then frees the buffers of earlier readers, before they cause a full garbage collection.
+        countGarbage(length);
+        this.buffer = Buffer.allocUnsafeSlow(length);
+      }
       return this.buffer.subarray(0, length);
     });
     const settle = () => {

@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { type ChunkRead, readAhead, SpareReads } from '../../src/base/index.ts';
 import { STALLED_MS } from '../../src/base/spare-reads.ts';
@@ -103,4 +103,14 @@ test('a download that ends early waits for its reads, and returns them', async (
   await download.chunks.return(undefined);
   expect(download.inFlight).toBe(0);
   expect(await new Download(spare).take(10)).toBe(7);
+});
+
+test('the buffers of readers that have ended are left to a scavenge', async () => {
+  const gc = vi.fn();
+  vi.stubGlobal('gc', gc);
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const length = 1 << 20;
+  const plan = (): ChunkRead => ({ length, read: async (allocate) => allocate(length) });
+  for (let reader = 0; reader < 4; reader++) for await (const _ of readAhead(0, 20 * length, plan));
+  expect(gc.mock.calls).toEqual([[{ type: 'minor' }]]);
 });
