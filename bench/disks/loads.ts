@@ -306,6 +306,7 @@ export const LOADS: readonly Load[] = [
     sizeBytes: 2 * GIB,
     fio: FIRST_WRITES,
     length: 'whole',
+    references: ['librbd'],
     target: 0.8,
   },
   {
