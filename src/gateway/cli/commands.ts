@@ -78,6 +78,7 @@ export function modulesFor(args: readonly string[]): readonly CommandModule[] {
   const [first = '', second] = args;
   if (/^--(json$|socket=|node=)/.test(first)) return modulesFor(args.slice(1));
   if (first === '--socket' || first === '--node') return modulesFor(args.slice(2));
-  const needed = COMMAND_MODULES.filter(({ paths }) => paths.includes(first) || paths.includes(`${first} ${second}`));
-  return needed.length > 0 ? needed : COMMAND_MODULES;
+  const path = first === 'volume' ? `volume ${second}` : first;
+  const needed = COMMAND_MODULES.filter(({ paths }) => paths.includes(path));
+  return needed.length > 0 && !first.includes(' ') ? needed : COMMAND_MODULES;
 }

@@ -49,3 +49,7 @@ it.each(['', '--help gc', 'volume', 'volume --help ls', 'volumes ls', '_complete
     expect(modulesFor(line.split(' '))).toBe(COMMAND_MODULES);
   },
 );
+
+it('does not take one argument for two words', () => {
+  expect(modulesFor(['volume ls'])).toBe(COMMAND_MODULES);
+});
