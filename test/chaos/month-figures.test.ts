@@ -25,6 +25,11 @@ it.each(FIGURE_NAMES.filter((name) => !FIXED.includes(name)))('detects the stead
   expect(findGrowth(monthWith(name, (day) => 50 + day))).toEqual([expect.stringContaining('1.23 times')]);
 });
 
+it.each(['liveHeap', 'mallocUsed'] as const)('accepts only 1.05 times day 15 for %s', (name) => {
+  expect(findGrowth(monthWith(name, (day) => (day === 30 ? 105 : 100)))).toEqual([]);
+  expect(findGrowth(monthWith(name, (day) => (day === 30 ? 106 : 100)))).toHaveLength(1);
+});
+
 it.each(FIXED)('compares %s with a fixed size', (name) => {
   expect(findGrowth(monthWith(name, (day) => day << 20))).toEqual([]);
   expect(findGrowth(monthWith(name, (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);

@@ -12,6 +12,7 @@ import { LAUNCHER, run } from '../programs.ts';
 import { STEADY_NODE } from './commands.ts';
 import { DISK_CACHE_BYTES, diskCacheOf, type Month } from './context.ts';
 import { prepareClock } from './faults/clocks.ts';
+import { prepareProbes } from './figures/live-memory.ts';
 
 /** Small, like the disks, so that the cache is full long before memory figures are compared. */
 const CACHE_BYTES = 8 << 20;
@@ -44,8 +45,8 @@ export async function configureHosts(month: Month): Promise<void> {
   for (const node of names) {
     const diskCache = { diskCache: diskCacheOf(month, node), diskCacheBytes: DISK_CACHE_BYTES };
     configureStore(cluster, node, { cacheBytes: CACHE_BYTES, ...diskCache });
-    const clock = node === STEADY_NODE ? [] : await prepareClock(month, node);
-    cluster.surroundings.set(node, [...MAIN_THREAD_PRIORITY, ...clock]);
+    const prefix = await (node === STEADY_NODE ? prepareProbes(month.directory) : prepareClock(month, node));
+    cluster.surroundings.set(node, [...MAIN_THREAD_PRIORITY, ...prefix]);
     await cluster.startFront(node);
     await cluster.start(node);
   }

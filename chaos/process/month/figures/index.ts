@@ -10,6 +10,7 @@ import { STEADY_NODE } from '../commands.ts';
 import { FINISH_DAY, type Month } from '../context.ts';
 import { drawChart } from './chart.ts';
 import { measureDiskCaches, measureNodeFiles, measureRaft, measureStandbyStore, measureTargets } from './files.ts';
+import { measureLiveMemory } from './live-memory.ts';
 import { countDescriptors, listProcesses, measureMemory } from './processes.ts';
 import {
   BASE_DAY,
@@ -112,8 +113,8 @@ export class Figures {
     ];
   }
 
-  private measureProcesses(): Measurements {
-    const { cluster } = this.month;
+  private async measureProcesses(): Promise<Measurements> {
+    const { cluster, directory } = this.month;
     const all = cluster.names
       .flatMap((node) => listProcesses(cluster, node))
       .filter(({ name }) => !name.endsWith(' job'));
@@ -125,6 +126,7 @@ export class Figures {
       oldestMemory: measureMemory(oldest),
       descriptors: countDescriptors(all),
       oldestDescriptors: countDescriptors(oldest),
+      ...(await measureLiveMemory(directory, oldest)),
     };
   }
 

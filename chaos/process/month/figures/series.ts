@@ -5,6 +5,8 @@ import { DISK_CACHE_BYTES } from '../context.ts';
 export const BASE_DAY = 15;
 export const LAST_DAY = 30;
 export const MAX_RATIO = 1.2;
+/** Live memory contains neither garbage nor the allocators' reserves, so it varies little. */
+export const MAX_LIVE_RATIO = 1.05;
 const NAMED_PARTS = 4;
 
 export interface Figure {
@@ -13,6 +15,8 @@ export interface Figure {
   readonly isBytes?: true;
   /** Replaces `MAX_RATIO` where a cycle can be half a month long, or the size is configured. */
   readonly limit?: number;
+  /** Replaces `MAX_RATIO`. */
+  readonly ratio?: number;
 }
 
 const TABLE = {
@@ -28,6 +32,8 @@ const TABLE = {
   journals: { title: 'Journals', column: 'journals', isBytes: true },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
+  liveHeap: { title: 'Live heap, oldest node', column: 'heap', isBytes: true, ratio: MAX_LIVE_RATIO },
+  mallocUsed: { title: 'Used by malloc, oldest node', column: 'malloc', isBytes: true, ratio: MAX_LIVE_RATIO },
   descriptors: { title: 'Descriptors, all nodes', column: 'fds' },
   oldestDescriptors: { title: 'Descriptors, oldest node', column: 'oldest-fds' },
   guests: { title: 'Store operations per guest request', column: 'ops/request' },
@@ -76,7 +82,8 @@ export function ratioOf(name: FigureName, records: readonly DayRecord[]): number
 }
 
 export function limitOf(name: FigureName, records: readonly DayRecord[]): number {
-  return FIGURES[name].limit ?? MAX_RATIO * totalOf(figureOn(BASE_DAY, name, records));
+  const { limit, ratio = MAX_RATIO } = FIGURES[name];
+  return limit ?? ratio * totalOf(figureOn(BASE_DAY, name, records));
 }
 
 /** Describes each figure that is unknown or has grown too much, the latter with the parts that have grown most. */
