@@ -79,7 +79,7 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     this.table = new SlotTable(this.geometry.frames * this.geometry.segmentSlots, this.geometry.segmentSlots);
     this.monitor = new CacheMonitor(clock, log);
     this.admission = new CacheAdmission(sizeBytes, clock);
-    this.hits = new Hits(clock, this.monitor, (problem) => this.readFailed(problem));
+    this.hits = new Hits(sizeBytes, clock, this.monitor, (problem) => this.readFailed(problem));
   }
 
   setStamp(stamp: string | null): void {
@@ -160,10 +160,11 @@ export class DiskCache implements ChunkCache, DiskCacheControl {
     const queues = this.content?.queues;
     if (queues === undefined || scope.isClosed) return;
     const queue = isChange ? queues.probation : queues.main;
+    const needsRepeat = policy === 'repeated' || (!isChange && queues.isContended);
     for (const { offset, bytes } of ranges) {
       const first = Math.ceil(offset / CHUNK_BYTES);
       const end = Math.floor((offset + bytes.byteLength) / CHUNK_BYTES);
-      if (policy === 'repeated' && !this.admission.isRepeated(name, first, end)) continue;
+      if (needsRepeat && !this.admission.isRepeated(name, first, end)) continue;
       for (let chunk = first; chunk < end; chunk++) {
         const slot = queues.locate(name, chunk, scope);
         if (slot !== NO_SLOT) {

@@ -61,6 +61,7 @@ export class Eviction {
       const end = segment.firstSlot + segment.slots;
       while (victim.nextSlot < end && !this.survives(victim, victim.nextSlot)) victim.nextSlot++;
       if (victim.nextSlot === end) {
+        if (queues.main.segments.includes(segment)) queues.isContended = victim.cost > 0;
         queues.evict(segment);
         continue;
       }

@@ -7,11 +7,13 @@ import { CHUNK_BYTES } from '../chunk-table.ts';
 import type { ObjectName, ObjectRange } from '../store.ts';
 import type { Policy } from './admission.ts';
 import { type ReadDone, readProblem } from './disk.ts';
+import { HotChunks } from './hot-chunks.ts';
 import type { CacheMonitor } from './monitor.ts';
 import { DiskPace } from './pace.ts';
 import type { Scope } from './scope.ts';
+import type { Segment } from './segment.ts';
 import type { SegmentQueues } from './segment-queues.ts';
-import { NO_SLOT } from './slot-table.ts';
+import { MAX_CREDITS, NO_SLOT } from './slot-table.ts';
 
 /** Beyond these limits, reads go to the store. */
 const MAX_DISK_READS = 128;
@@ -46,6 +48,9 @@ interface Hit {
   readonly buffer: Uint8Array;
   readonly checksums: number[];
   readonly startedMs: number;
+  readonly firstSlot: number;
+  /** Set for a single chunk that has been read often. */
+  readonly hotSegment: Segment | null;
   pieces: number;
   sweeps: number;
   problem: string | null;
@@ -56,6 +61,7 @@ export class Hits {
   private readonly monitor: CacheMonitor;
   private readonly damaged: (problem: string) => void;
   private readonly pace: DiskPace;
+  private readonly hot: HotChunks;
   private readonly buffers = new BufferPool(MAX_BUFFER_BYTES, pageAlignedBytes);
   private readonly inFlight = new Set<Hit>();
   private readonly slowReads = new TokenBucket(SLOW_READS_PER_MINUTE / 60, 60_000);
@@ -65,10 +71,11 @@ export class Hits {
   private restUntilMs = 0;
   private isSweepScheduled = false;
 
-  constructor(clock: Clock, monitor: CacheMonitor, damaged: (problem: string) => void) {
+  constructor(cacheBytes: number, clock: Clock, monitor: CacheMonitor, damaged: (problem: string) => void) {
     this.clock = clock;
     this.monitor = monitor;
     this.damaged = damaged;
+    this.hot = new HotChunks(cacheBytes);
     this.pace = new DiskPace(clock, monitor);
   }
 
@@ -82,10 +89,23 @@ export class Hits {
     if (pieces > MAX_PIECES || this.diskReads + pieces > MAX_DISK_READS) return 'miss';
     request.whenStoreRead = this.pace.divert(startedMs);
     if (request.whenStoreRead !== null) return 'miss';
+    const firstSlot = slots[0]!;
+    const isHot = slots.length === 1 && queues.table.credits[firstSlot] === MAX_CREDITS;
+    const hotSegment = isHot ? queues.segmentOf(firstSlot) : null;
     if (request.policy !== 'never') for (const slot of slots) queues.table.addCredit(slot);
     const buffer = this.buffers.take(slots.length * CHUNK_BYTES);
     const checksums = slots.map((slot) => queues.table.checksums[slot]!);
-    const hit: Hit = { request, buffer, checksums, startedMs, pieces: 0, sweeps: 0, problem: null };
+    const hit: Hit = {
+      request,
+      buffer,
+      checksums,
+      startedMs,
+      firstSlot,
+      hotSegment,
+      pieces: 0,
+      sweeps: 0,
+      problem: null,
+    };
     this.fetch(queues, slots, hit);
     if (hit.pieces === 0) {
       copyOut(buffer, request.ranges);
@@ -98,12 +118,12 @@ export class Hits {
     return 'pending';
   }
 
-  /** Copies the chunks that are still in memory, and reads each run of the others. */
+  /** Copies the chunks that are in memory, and reads each run of the others. */
   private fetch(queues: SegmentQueues, slots: readonly number[], hit: Hit): void {
     for (let at = 0, end = 1; at < slots.length; at = end++) {
       const slot = slots[at]!;
       const segment = queues.segmentOf(slot)!;
-      const pending = segment.pendingChunk(slot);
+      const pending = segment.pendingChunk(slot) ?? (slots.length === 1 ? this.hot.find(segment, slot) : null);
       if (pending !== null) {
         hit.buffer.set(pending, at * CHUNK_BYTES);
         continue;
@@ -126,6 +146,7 @@ export class Hits {
     this.bufferBytes -= buffer.byteLength;
     const isLate = hit.sweeps >= DEADLINE_SWEEPS;
     if (hit.problem === null && !hasChecksums(hit)) hit.problem = 'cached data does not match its checksum';
+    if (hit.problem === null && hit.hotSegment !== null) this.hot.offer(hit.hotSegment, hit.firstSlot, buffer);
     if (hit.problem === null && !isLate) copyOut(buffer, request.ranges);
     this.buffers.release(buffer);
     if (hit.problem !== null) this.damaged(hit.problem);

@@ -35,6 +35,8 @@ export class SegmentQueues {
   usedSlots = 0;
   /** The space in the main queue that only moves may use. */
   reservedSlots: number;
+  /** True while new chunks in the main queue displace live ones. */
+  isContended = false;
   /** The name of the next segment. Null while the queues accept no chunks. */
   nextNumber: number | null = null;
   /** Called when a batch accepts no more chunks, and when a segment has taken a frame. */
@@ -159,6 +161,7 @@ export class SegmentQueues {
     buffer.set(bytes, batch.slots++ * CHUNK_BYTES);
     this.table.set(slot, name, chunk, checksum, segment.placeOf(scope));
     this.table.credits[slot] = credits;
+    segment.needsSweep ||= scope.isClosed;
     this.usedSlots++;
     if (segment.slots === this.geometry.segmentSlots) queue.filling = null;
     if (queue.filling === null || batch.slots === BATCH_SLOTS) queue.openBatch = null;

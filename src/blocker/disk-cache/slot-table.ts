@@ -8,7 +8,7 @@ import type { ObjectName } from '../store.ts';
 export const NO_SLOT = -1;
 /** Objects with a higher index are not cached. */
 export const MAX_OBJECT_INDEX = 2 ** 32 - 1;
-const MAX_CREDITS = 3;
+export const MAX_CREDITS = 3;
 
 /** Adjacent chunks get adjacent values, which keeps a large read within a few CPU cache lines. */
 export function hashChunk(generation: number, index: number, chunk: number): number {

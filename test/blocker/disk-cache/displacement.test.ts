@@ -151,7 +151,7 @@ it('loads files that fill all frames, as version 0.6.0 left them, and continues 
   expect(await fixture.isHit(fixture.open(1), movedAt, old.bytes.subarray(movedAt, movedAt + CHUNK))).toBe(true);
   expect(await fixture.hitRatio(fixture.open(1), old.bytes.subarray(0, 3.75 * MIB))).toBe(1);
   const { object, bytes } = await fixture.image(2, MIB);
-  for (let round = 0; round < 2; round++) {
+  for (let round = 0; round < 3; round++) {
     await fixture.hitRatio(object, bytes);
     await fixture.pass();
   }

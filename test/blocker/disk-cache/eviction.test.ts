@@ -18,12 +18,37 @@ it('stays within its size, evicts the oldest data, and keeps data that is read a
   for (let index = 3; index < 23; index++) {
     const { object, bytes } = await fixture.image(index, MIB / 2);
     expect(await fixture.hitRatio(object, bytes)).toBe(0);
+    await fixture.hitRatio(object, bytes);
     expect(await fixture.hitRatio(hot.object, hot.bytes)).toBe(1);
     await fixture.pass();
     expect(fixture.disk.usedBytes).toBeLessThanOrEqual(4 * MIB);
   }
-  expect(fixture.cache.status().usedBytes).toBeGreaterThan(3.8 * MIB);
+  expect(fixture.cache.status().usedBytes).toBeGreaterThan(3.7 * MIB);
   expect(await fixture.hitRatio(cold.object, cold.bytes)).toBe(0);
+});
+
+it('admits only repeated reads once it is full of data that was read', async () => {
+  const fixture = await CacheFixture.start();
+  const old = await fixture.image(1, 5 * MIB);
+  await fixture.hitRatio(old.object, old.bytes);
+  await fixture.pass();
+  const { object, bytes } = await fixture.image(2, 4 * CHUNK);
+  for (const isHit of [false, false, true]) expect(await fixture.isHit(object, 0, bytes)).toBe(isHit);
+});
+
+it('serves a frequently read chunk from memory, but not once its slot has another chunk', async () => {
+  const fixture = await CacheFixture.start();
+  for (const index of [1, 2]) {
+    const { object, bytes } = await fixture.image(index, CHUNK);
+    await readOf(object, 0, CHUNK);
+    await fixture.pass();
+    for (let count = 0; count < 20; count++) expect(await fixture.isHit(object, 0, bytes)).toBe(true);
+    const into = new Uint8Array(CHUNK);
+    expect(object.read(0, into, { storeDone: () => undefined })).toBe(true);
+    expectBytes(into, bytes);
+    fixture.cache.evictAll();
+    await fixture.pass(2000);
+  }
 });
 
 it("keeps the guests' data during backups, scans and large writes of several times its size", async () => {

@@ -23,6 +23,15 @@ it('replaces a damaged chunk, and reports it for ten minutes', async () => {
   expect(problem()).toBeNull();
 });
 
+it('keeps no damaged copy of a frequently read chunk in memory', async () => {
+  const { fixture, object, bytes, segments } = await warm(2 * CHUNK);
+  for (let count = 0; count < 3; count++) await readOf(object, 0, 2 * CHUNK);
+  segments[0]!.chunks.fill(0);
+  const offer = vi.spyOn(fixture.cache['hits']['hot'], 'offer');
+  expect(await fixture.hitRatio(object, bytes)).toBe(0);
+  expect(offer).not.toHaveBeenCalled();
+});
+
 it.each(['overwritten', 'truncated', 'unreadable'])('is suspended if its files are %s, and resumes', async (fault) => {
   const { fixture, object, bytes, problem, segments } = await warm();
   for (const segment of segments) {
@@ -167,10 +176,11 @@ it.each([
   for (let count = 0; count < READS; count++) {
     const held = diskGate.hold();
     storeGate.hold();
-    const read = readOf(object, 0, CHUNK);
+    // A single chunk would get a copy in memory.
+    const read = readOf(object, 0, 2 * CHUNK);
     fixture.clock.advance(held.length > 0 ? 18 : storeMs);
     for (const gate of [diskGate, storeGate]) gate.release();
-    expectBytes(await read, bytes.subarray(0, CHUNK));
+    expectBytes(await read, bytes.subarray(0, 2 * CHUNK));
     await fixture.pass(50, 50);
   }
   const hitRatio = (cache.status().hits - before) / READS;

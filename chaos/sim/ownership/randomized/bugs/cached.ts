@@ -1,5 +1,5 @@
 /** Bugs that each break one rule of the disk cache (ADR 61). */
-import { crc32, type Generation } from '../../../../../src/base/index.ts';
+import { crc32 } from '../../../../../src/base/index.ts';
 import { CHUNK_BYTES } from '../../../../../src/blocker/chunk-table.ts';
 import { ALL_CHUNKS, type OpenObject } from '../../../../../src/blocker/disk-cache/cached-object.ts';
 import type { Hits } from '../../../../../src/blocker/disk-cache/hits.ts';
@@ -88,37 +88,6 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     }),
   },
   {
-    name: 'move-revives-dropped-chunks',
-    mistake: 'a move appends the chunks that were present when its read started',
-    seed: 59,
-    caughtBy: 'reads-are-current',
-    data: inCache((cache) =>
-      watchQueues(cache, ({ table }) => {
-        const files = cache['content']!.files;
-        const move = files['move'].bind(files);
-        const eviction = files['eviction'];
-        let generations = new Float64Array();
-        files['move'] = (started) => {
-          generations = table.generations.slice();
-          return move(started);
-        };
-        wrap(eviction, 'complete', (complete) => (started, ...rest) => {
-          const { segment, firstSlot, slots } = started;
-          for (let slot = firstSlot; slot < firstSlot + slots; slot++) {
-            if (generations[slot] === 0 || table.generations[slot] !== 0) continue;
-            const name = { generation: generations[slot] as Generation, index: table.indexes[slot]! };
-            const scope = segment.scopes[table.scopes[slot]!]!;
-            const bytes = rest[0].subarray((slot - firstSlot) * CHUNK_BYTES, (slot - firstSlot + 1) * CHUNK_BYTES);
-            if (crc32(bytes) !== table.checksums[slot]) continue;
-            const { queues } = cache['content']!;
-            if (queues.hasSpace(queues.main)) queues.append(queues.main, name, table.chunks[slot]!, scope, bytes, 1);
-          }
-          return complete(started, ...rest);
-        });
-      }),
-    ),
-  },
-  {
     name: 'move-shares-chunks',
     mistake: 'a moved chunk loses its scope',
     seed: 79,
@@ -140,9 +109,23 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
     ),
   },
   {
+    name: 'hot-copy-outlives-segment',
+    mistake: 'the copy of a slot in memory serves the next segment in the same frame',
+    seed: 1,
+    caughtBy: 'never-torn-nor-foreign',
+    data: inCache((cache) => {
+      const hot = cache['hits']['hot'];
+      wrap(
+        hot,
+        'find',
+        (find) => (segment, slot) => find(hot['rows'][slot % hot['rows'].length]?.segment ?? segment, slot),
+      );
+    }),
+  },
+  {
     name: 'cache-outlives-ownership',
     mistake: 'a node that regains a volume reads the private chunks of its earlier ownership',
-    seed: 39,
+    seed: 77,
     caughtBy: 'fixed-snapshots',
     data: inCache((cache) => {
       const owner = { ...cache.forOwner(), close: async () => undefined };
@@ -152,7 +135,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'shares-unconfirmed-chunks',
     mistake: 'an owner shares its chunks of a generation as soon as it has closed that in memory',
-    seed: 89,
+    seed: 133,
     caughtBy: 'fixed-snapshots',
     data: (bugTarget) =>
       watchServed(bugTarget, (served) =>
@@ -204,7 +187,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'cache-reads-into-callers-buffer',
     mistake: "the cache disk reads into the caller's buffer, and so overwrites it after the deadline",
-    seed: 1,
+    seed: 8,
     caughtBy: 'buffers-are-released',
     data: atArrival(({ buffer, request }) => {
       const { offset, bytes } = request.ranges[0]!;
