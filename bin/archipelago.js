@@ -47,7 +47,7 @@ function endWithLauncher() {
 function start() {
   endWithLauncher();
   if (module.enableCompileCache) enableCompileCache();
-  const prepared = import.meta.url.includes('/node_modules/') ? import('./installed.js') : Promise.resolve();
+  const prepared = import.meta.url.includes('/node_modules/') ? import('./installed.js') : import('./resolve.js');
   prepared
     .then(() => import('../src/node/main.ts'))
     .catch((error) => fail(`cannot start: ${error instanceof Error ? error.stack : error}`));

@@ -5,15 +5,13 @@
  * the same files.
  */
 import { registerHooks } from 'node:module';
+import './resolve.js';
 
 const sources = new URL('../src/', import.meta.url).href;
 const respelled = sources.replaceAll('/node_modules/', '/node%5Fmodules/');
 
 registerHooks({
   resolve(specifier, context, nextResolve) {
-    // The sources name each other by exact relative paths. Node's own resolution would take a sixth of a command's time.
-    if (context.parentURL?.startsWith(respelled) && /^\.\.?\/.*\.ts$/.test(specifier))
-      return { url: new URL(specifier, context.parentURL).href, format: 'module-typescript', shortCircuit: true };
     const found = nextResolve(specifier, context);
     return found.url.startsWith(sources) ? { ...found, url: respelled + found.url.slice(sources.length) } : found;
   },
