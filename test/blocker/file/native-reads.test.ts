@@ -23,6 +23,8 @@ function setUp(ringStatus = 0, kernel = '6.12.3-amd64') {
     openWriter: () => -ENOSYS,
     queueWrite: () => -EINVAL,
     submitWrites: () => 0,
+    openSyncer: () => -ENOSYS,
+    startSync: () => -EINVAL,
     skipAccessTimes: () => file.accessTimeStatus,
     isCached: () => file.isCached,
     readCached() {
