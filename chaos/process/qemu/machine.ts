@@ -97,10 +97,7 @@ export class Machine {
       { stdio: [linux ? 'pipe' : 'ignore', 'pipe', 'pipe'] },
     );
     const machine = new Machine(child, controller.backend);
-    atEnd(async () => {
-      child.kill('SIGKILL');
-      await machine.closed;
-    });
+    atEnd(() => machine.kill());
     await machine.converse(await eventually('QEMU responds', () => machine.failIfEnded() || connected(qmpSocket)));
     return machine;
   }
@@ -172,6 +169,11 @@ export class Machine {
   }
 
   /** Stops QEMU, which closes its disk connection. The serial output is complete afterwards. */
+  async kill(): Promise<void> {
+    this.child.kill('SIGKILL');
+    await this.closed;
+  }
+
   async quit(): Promise<void> {
     await this.execute('quit');
     await this.closed;

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync } from 'node:fs';
-import { open } from 'node:fs/promises';
+import { type FileHandle, open } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { Cluster } from '../../../../chaos/process/cluster.ts';
 import type { AtEnd } from '../../../../chaos/process/ending.ts';
@@ -77,10 +77,11 @@ export class CachedDisk {
   }
 
   /** Reads the extents into a host's page cache, and keeps the device open, so that the kernel retains them. */
-  async holdOpen(node: string): Promise<void> {
+  async holdOpen(node: string): Promise<FileHandle> {
     const file = await open(this.device(node));
     this.setting.atEnd(() => file.close());
     await file.read(Buffer.alloc(ALL.length * EXTENT_BYTES), { position: 0 });
+    return file;
   }
 
   /** The disk definition of the guide, with further `-drive` options. */
@@ -105,6 +106,10 @@ export class CachedDisk {
     return this.machine.quit();
   }
 
+  kill(): Promise<void> {
+    return this.machine.kill();
+  }
+
   /** Fills the extents with a new byte, without a flush. */
   write(extents: readonly number[]): Promise<void> {
     return this.fill(extents, ++this.writes, `-P ${this.writes}`);
@@ -113,6 +118,13 @@ export class CachedDisk {
   /** Zeroes the extents, and allows QEMU to unmap them. */
   zero(extents: readonly number[]): Promise<void> {
     return this.fill(extents, 0, '-z -u');
+  }
+
+  /** Zeroes all extents as a client of a node, which bypasses all devices. */
+  async zeroAt(node: string): Promise<void> {
+    const client = await NbdClient.connect(this.setting.cluster.uri(this.name, node));
+    await client.write(0, Buffer.alloc(ALL.length * EXTENT_BYTES)).finally(() => client.close());
+    this.content.fill(0);
   }
 
   /** Resolves to whether the flush succeeded. qemu-io's `flush` prints no result, but QEMU also flushes for FUA. */

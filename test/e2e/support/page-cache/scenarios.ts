@@ -104,6 +104,28 @@ async function restartOnMappedHost(setting: Setting): Promise<void> {
   assert.deepEqual(await runOn('n1', []), []);
 }
 
+/** The dirty pages of a killed QEMU stay in the page cache for as long as another program has the device open. */
+async function replaceKilledGuest(setting: Setting): Promise<void> {
+  const disk = await CachedDisk.create(setting, 'n1');
+  const killGuest = async () => {
+    const otherProgram = await disk.holdOpen('n1');
+    await disk.start('n1');
+    await disk.write(EVEN);
+    await disk.kill();
+    return otherProgram;
+  };
+  const first = await killGuest();
+  await disk.zeroAt('n2');
+  await first.close();
+  assert.deepEqual(await disk.staleAt('n2'), EVEN, 'the control: the old pages overwrite later writes');
+
+  const second = await killGuest();
+  await assert.rejects(disk.runAt('n1', 'unmap'), /in use/);
+  await second.close();
+  await disk.runAt('n1', 'unmap');
+  assert.deepEqual(await disk.staleAt('n2'), [], 'no write is left for later');
+}
+
 async function changeVolume(setting: Setting): Promise<void> {
   const { cluster } = setting;
   const disk = await CachedDisk.create(setting, 'n1');
@@ -165,6 +187,7 @@ async function exceedTimeout(setting: Setting): Promise<void> {
 export const VARIANTS = {
   'keeps the unflushed writes of a guest that migrates while it writes': migrateWritingGuest,
   'is current after a restart on a host that stayed mapped, unless the device stayed open': restartOnMappedHost,
+  'is empty after an unmap, which a killed guest needs before its successor starts': replaceKilledGuest,
   'keeps dirty pages through a growth, zeroes ranges, and prevents a revert': changeVolume,
   'writes nothing back from a fenced host': fenceHost,
   'fails every flush after an outage that exceeds the timeout': exceedTimeout,
