@@ -18,6 +18,8 @@ import { pssMib } from './support/memory.ts';
 import { inDirectory } from './support/processes.ts';
 
 const BARS = { pssMib: 150, cpuPercent: 2, startSeconds: 5 };
+/** By then, each process has made the single compaction that follows its start. */
+const SETTLE_SECONDS = 30;
 const COMMAND_ROUNDS = 3;
 /** The CPU time of exited children has a resolution of 10 ms. */
 const RUNS_PER_ROUND = 10;
@@ -69,7 +71,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     await execute('qemu-io', ['-f', 'raw', '-r', '-c', 'read 0 4k', cluster.uri('first', 'n1')]);
     const startSeconds = (performance.now() - began) / 1000;
     try {
-      await sleep(5000);
+      await sleep(Math.min(SETTLE_SECONDS, seconds) * 1000);
       const before = cluster.nodes.map((node) => sum(pidsOf(node).map(cpuSeconds)));
       await sleep(seconds * 1000);
       const cpu = cluster.nodes.map(
