@@ -28,13 +28,15 @@ interface SourceRange extends ObjectRange {
 /**
  * Fills `into` with the block's bytes from `start` on. A source that holds most of them is read in one request, and the
  * others are copied over its gaps: that costs less than a transfer for each of its extents.
+ *
+ * By default the read counts as a scan: a copy for a write must not displace what guests read from the caches.
  */
 export async function readComposed(
   block: ComposedBlock,
   start: number,
   into: Uint8Array,
   unitBytes: number,
-  isScan = false,
+  isScan = true,
 ): Promise<void> {
   if (into.byteLength === 0) return;
   const extents = byteExtentsOf(block.entry, start, start + into.byteLength, unitBytes);

@@ -10,7 +10,7 @@ const UNIT = 2;
 
 /** Each digit of `layout` is the generation of a unit's source, and every byte of that source. */
 function compose(layout: string) {
-  const operations: { name: string; end(error: ArchipelagoError | null): void }[] = [];
+  const operations: { name: string; waiter: StoreWaiter; end(error: ArchipelagoError | null): void }[] = [];
   let entry = plainEntry({ generation: 1 as Generation, index: 0 });
   for (const generation of [2, 3] as Generation[]) {
     const units = [...layout].flatMap((digit, first) =>
@@ -22,6 +22,7 @@ function compose(layout: string) {
     const readRanges = (ranges: readonly ObjectRange[], waiter: StoreWaiter) => {
       operations.push({
         name: `${generation}: ${ranges.map(({ offset, bytes }) => `${offset}+${bytes.length}`).join(' ')}`,
+        waiter,
         end(error) {
           for (const { bytes } of ranges) bytes.fill(generation);
           waiter.storeDone(error);
@@ -51,6 +52,13 @@ it.each([
   for (const operation of block.operations.reverse()) operation.end(null);
   await read;
   expect(into.join('')).toBe(layout.replace(/./g, '$&$&').slice(1, -1));
+});
+
+it('marks a read as a scan for the caches, unless a guest has requested it', () => {
+  const block = compose('23');
+  void readComposed(block, 0, new Uint8Array(UNIT), UNIT);
+  void readComposed(block, 0, new Uint8Array(UNIT), UNIT, false);
+  expect(block.operations.map(({ waiter }) => waiter.isScan)).toEqual([true, false]);
 });
 
 it('does not return the buffer of a failed read while the store still fills a part of it', async () => {
