@@ -7,7 +7,7 @@
  * 1. A segment whose slots are all dead.
  * 2. The oldest of the probation queue, if that has more than its share.
  * 3. The segment of the main queue with the most dead slots, if they are worth the copying.
- * 4. The oldest of the main queue. Only here, each chunk loses a credit.
+ * 4. The oldest of the main queue. Only here, each chunk loses a credit, or more if too many would be moved.
  *
  * The victim's chunks that still have a credit are *moved* to the end of the main queue. Then it is evicted.
  *
@@ -24,6 +24,11 @@ const PROBATION_SHARE = 1 / 32;
 const MIN_PROBATION_FRAMES = 2;
 /** Step 3 then copies at most three chunks for each slot that it frees. */
 const MIN_DEAD_SHARE = 1 / 4;
+/**
+ * Step 4 may move only this share of the cache more than it frees. Moves use the fill rate, so without a limit, chunks
+ * that were read often long ago would keep new ones out for hours.
+ */
+const MAX_MOVE_ALLOWANCE_SHARE = 1 / 8;
 /** Limits the time for which the search for a victim blocks the event loop. */
 const MAX_SWEPT_SLOTS = 2 ** 18;
 
@@ -44,6 +49,8 @@ interface Victim {
 export class Eviction {
   private readonly queues: SegmentQueues;
   private victim: Victim | null = null;
+  /** The chunks that step 4 may still move. Each slot that it frees adds one. */
+  private moveAllowance = Number.POSITIVE_INFINITY;
 
   constructor(queues: SegmentQueues) {
     this.queues = queues;
@@ -98,7 +105,7 @@ export class Eviction {
     return this.queues.segmentOf(segment.firstSlot) === segment;
   }
 
-  private survives({ cost }: Victim, slot: number): boolean {
+  private survives({ cost }: Pick<Victim, 'cost'>, slot: number): boolean {
     const { generations, credits } = this.queues.table;
     return generations[slot] !== 0 && credits[slot]! > cost;
   }
@@ -124,7 +131,22 @@ export class Eviction {
         sparsest = segment;
     if (sparsest !== undefined && liveSlots(sparsest) <= geometry.segmentSlots * (1 - MIN_DEAD_SHARE))
       return victimOf(sparsest, 0);
-    return victimOf(main.segments[0], 1);
+    const [oldest] = main.segments;
+    return oldest !== undefined && isComplete(oldest) ? victimOf(oldest, this.chargeAging(oldest)) : null;
+  }
+
+  /** Returns the least cost whose moves fit the allowance, and charges them to it. */
+  private chargeAging({ firstSlot, slots }: Segment): number {
+    const { frames, segmentSlots } = this.queues.geometry;
+    const allowance = Math.min(this.moveAllowance, frames * segmentSlots * MAX_MOVE_ALLOWANCE_SHARE);
+    for (let cost = 1; ; cost++) {
+      let moves = 0;
+      for (let slot = firstSlot; slot < firstSlot + slots; slot++) if (this.survives({ cost }, slot)) moves++;
+      const freed = slots - moves;
+      if (moves > allowance + freed) continue;
+      this.moveAllowance = allowance + freed - moves;
+      return cost;
+    }
   }
 
   /** Removes the private chunks of ownerships that have ended, so that they count as dead. */

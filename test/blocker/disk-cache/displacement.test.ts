@@ -86,6 +86,16 @@ describe('an idle reader', () => {
     for (let round = 0; round < 6; round++) await fixture.hitRatio(object, bytes);
     expect(await fixture.hitRatio(object, bytes)).toBe(1);
   });
+
+  it('has little of its data moved before new data fits, however often it has read a full cache', async () => {
+    const { fixture, readerHits } = await withReader(3.75 * MIB);
+    for (let round = 0; round < 3; round++) expect(await readerHits()).toBe(1);
+    const { writtenBytes } = fixture.cache.status();
+    const { object, bytes } = await fixture.image(2, MIB / 4);
+    for (let round = 0; round < 3; round++) await fixture.hitRatio(object, bytes);
+    expect(await fixture.hitRatio(object, bytes)).toBe(1);
+    expect(fixture.cache.status().writtenBytes - writtenBytes).toBeLessThan(CACHE_BYTES / 8 + 3 * bytes.length);
+  });
 });
 
 it.each([
