@@ -15,6 +15,11 @@ export const ACTIVE_MS = 5000;
 
 /** The light tasks of a tenant that start together, so that they share journal appends and system calls. */
 export const BATCH = { alone: 32, contended: 4 };
+/**
+ * The occasional tenants whose tasks start together, and are charged equal parts of their time. One after the other,
+ * their responses would be so far apart that each has to wake its receiver.
+ */
+export const MAX_GROUP = 16;
 
 const RESOLVED = Promise.resolve();
 
@@ -39,7 +44,7 @@ export class FairTurns {
   private floorMs = 0;
   private spentMs = 0;
   private isAdmitting = false;
-  private running: Share | null = null;
+  private readonly running: Share[] = [];
   /** The time of the last admission, or of the last attempt at one. */
   private nowMs = 0;
   private pendingEnds = 0;
@@ -93,7 +98,7 @@ export class FairTurns {
   private readonly scheduleTick = (): void => process.nextTick(this.admit);
 
   private readonly admit = (): void => {
-    const hasRun = this.running !== null;
+    const hasRun = this.running.length > 0;
     this.chargeRunning();
     const share = this.leastServed();
     const sliceMs = this.isContended ? SLICE_MS : TURN_MS;
@@ -105,23 +110,37 @@ export class FairTurns {
       void nextTurn().then(this.endTurn);
       return;
     }
+    const isGroup = this.isOccasional(share);
+    this.start(share);
+    while (isGroup && this.running.length < MAX_GROUP) {
+      const next = this.leastServed();
+      if (next === null || !this.isOccasional(next)) break;
+      this.start(next);
+    }
+    this.admitAfterMicrotasks();
+  };
+
+  /** Whether a tenant has only one light task, and has used no more time than any other that waits. */
+  private isOccasional({ waiting, usedMs }: Share): boolean {
+    return waiting.length === 1 && waiting[0]!.isLight && usedMs <= this.floorMs;
+  }
+
+  private start(share: Share): void {
     const { waiting } = share;
     const first = waiting.shift()!;
     first.start();
     const batch = this.isContended ? BATCH.contended : BATCH.alone;
     for (let count = 1; first.isLight && count < batch && waiting[0]?.isLight; count++) waiting.shift()!.start();
     if (waiting.length === 0) this.backlogged.delete(share);
-    this.running = share;
-    this.admitAfterMicrotasks();
-  };
+    this.running.push(share);
+  }
 
   private chargeRunning(): void {
     const nowMs = this.clock.nowMs();
-    if (this.running !== null) {
-      this.running.usedMs += nowMs - this.nowMs;
-      this.spentMs += nowMs - this.nowMs;
-    }
-    this.running = null;
+    const { running } = this;
+    if (running.length > 0) this.spentMs += nowMs - this.nowMs;
+    for (const share of running) share.usedMs += (nowMs - this.nowMs) / running.length;
+    running.length = 0;
     this.nowMs = nowMs;
   }
 

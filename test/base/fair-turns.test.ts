@@ -1,7 +1,7 @@
 /** Each task advances the clock by its cost, some microtasks after its turn has begun. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { ACTIVE_MS, BATCH, FairTurns, SLICE_MS, TURN_MS } from '../../src/base/fair-turns.ts';
+import { ACTIVE_MS, BATCH, FairTurns, MAX_GROUP, SLICE_MS, TURN_MS } from '../../src/base/fair-turns.ts';
 import { nextTurn } from '../../src/base/index.ts';
 import { countsPerTurn } from '../support/turns.ts';
 
@@ -72,4 +72,46 @@ test('an iteration does not grow with the number of tenants', async () => {
   const { order, task } = prepare();
   const start = () => Promise.all(Array.from({ length: 200 }, (_, at) => task(`tenant${at}`, 1)));
   expect(Math.max(...(await countsPerTurn(() => order.length, start)))).toBe(TURN_MS);
+});
+
+/** Returns the tenants whose light tasks have started together. */
+async function groupsOf(turns: FairTurns, tenants: readonly string[], run: (tenant: string) => void = () => undefined) {
+  const groups: string[][] = [];
+  let pending: string[] = [];
+  const record = async (tenant: string) => {
+    await turns.next(tenant, tenant !== 'heavy');
+    run(tenant);
+    if (pending.push(tenant) > 1) return;
+    await null;
+    groups.push(pending);
+    pending = [];
+  };
+  await Promise.all(tenants.map(record));
+  return groups;
+}
+
+test('only occasional tenants start together, in a limited number and in call order', async () => {
+  const many = Array.from({ length: MAX_GROUP + 2 }, (_, at) => `tenant${at}`);
+  expect(await groupsOf(prepare().turns, many)).toEqual([many.slice(0, MAX_GROUP), many.slice(MAX_GROUP)]);
+  const mixed = await groupsOf(prepare().turns, ['a', 'b', 'busy', 'busy', 'c', 'heavy', 'd', 'e']);
+  expect(mixed).toEqual([['a', 'b'], ['busy', 'busy'], ['c'], ['heavy'], ['d', 'e']]);
+});
+
+test('the tenants of a group are charged equal parts, and start alone afterwards', async () => {
+  const { clock, turns } = prepare();
+  const costs: Record<string, number> = { a: 0.1, b: 0.1, heavy: 0.15 };
+  const order: string[] = [];
+  const again: Promise<void>[] = [];
+  const next = async (tenant: string) => {
+    await turns.next(tenant, true);
+    order.push(tenant);
+    await null;
+    order.push('end');
+  };
+  await groupsOf(turns, ['heavy', 'a', 'b'], (tenant) => {
+    clock.advance(costs[tenant]!);
+    again.push(next(tenant));
+  });
+  await Promise.all(again);
+  expect(order).toEqual(['a', 'end', 'b', 'end', 'heavy', 'end']);
 });
