@@ -1,5 +1,4 @@
 /** Keeps the buffers of received chunks from piling up. */
-import { freeBuffer } from './free-buffer.ts';
 
 /**
  * Node allocates a buffer for each received chunk. V8 reacts to their total size with full garbage collections, which
@@ -32,7 +31,7 @@ export function markCopied({ buffer, byteLength }: Uint8Array): void {
  * For the source of a received chunk, once its consumer has requested the next one. A chunk that was copied is freed,
  * so that the next one reuses its memory while that is in the CPU's cache. A consumer may have kept any other chunk.
  */
-export function discardChunk(chunk: Uint8Array): void {
-  if (copied.has(chunk.buffer)) freeBuffer(chunk);
-  else countGarbage(chunk.byteLength);
+export function discardChunk({ buffer, byteLength }: Uint8Array): void {
+  if (copied.has(buffer)) (buffer as ArrayBuffer).transfer(0);
+  else countGarbage(byteLength);
 }

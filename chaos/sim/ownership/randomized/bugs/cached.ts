@@ -61,7 +61,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'zeroing-keeps-cached-chunks',
     mistake: 'a zeroing does not drop the chunks that it changes',
-    seed: 1,
+    seed: 2,
     caughtBy: 'reads-are-current',
     data: withoutDrop(({ end, ranges }) => end !== ALL_CHUNKS && ranges.length === 0),
   },
