@@ -32,6 +32,7 @@ export function markCopied({ buffer, byteLength }: Uint8Array): void {
  * so that the next one reuses its memory while that is in the CPU's cache. A consumer may have kept any other chunk.
  */
 export function discardChunk({ buffer, byteLength }: Uint8Array): void {
+  // `freeBuffer` would skip a chunk of up to `Buffer.poolSize`. This one has its whole buffer, so it is not pooled.
   if (copied.has(buffer)) (buffer as ArrayBuffer).transfer(0);
   else countGarbage(byteLength);
 }
