@@ -18,6 +18,7 @@ type Permission = 'time' | 'timers' | 'turns' | 'randomness';
  */
 const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; readonly because: string }>> = {
   'src/daemon/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which is injected everywhere else' },
+  'src/daemon/trim.ts': { may: ['timers'], because: 'its timer must not keep the process alive' },
   'src/gateway/web/clock.ts': { may: ['time', 'timers'], because: "the browser's clock" },
   'src/gateway/object-http/server.ts': {
     may: ['timers'],

@@ -8,7 +8,7 @@ const MAX_INTERVAL_MS = 10 * 60_000;
 /** The share of an interval for which the event loop of an idle process may run. */
 const IDLE_UTILIZATION = 0.05;
 
-/** Also compacts the heap once, after the first idle interval. Later, V8 does that by itself after the heap has grown. */
+/** Also compacts the heap once, after the first idle interval. V8 does that again whenever the heap has grown. */
 export function scheduleTrims(trimmer: Trimmer, intervalMs = FIRST_INTERVAL_MS, isCompacted = false): void {
   const before = performance.eventLoopUtilization();
   // A timer of the `Clock` would keep the process alive.

@@ -90,8 +90,8 @@ export class BodyBlocks {
   }
 
   /**
-   * The thread has at most two blocks of a body, so a fast client cannot fill the memory with waiting blocks. The second
-   * one lets it keep pairing this body with another, without waiting for this thread.
+   * The thread has at most two blocks of a body, so a fast client cannot fill the memory with waiting blocks. The
+   * second one lets it keep pairing this body with another, without waiting for this thread.
    */
   private async addInThread(hash: BodyHash, block: Uint8Array): Promise<Uint8Array> {
     const { hashing } = this;

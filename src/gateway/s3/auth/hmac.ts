@@ -1,6 +1,6 @@
 /**
- * HMAC-SHA256 (RFC 2104) from two calls of `hash`. That takes half the time of `createHmac`, which builds native objects
- * for each key and each message.
+ * HMAC-SHA256 (RFC 2104) from two calls of `hash`. That takes half the time of `createHmac`, which builds native
+ * objects for each key and each message.
  */
 import { hash } from 'node:crypto';
 

@@ -1,6 +1,6 @@
 /**
- * The signing keys of signature version 4, each of which takes four HMACs to derive. A cached key is found only with its
- * secret key, so none can outlive a revocation.
+ * The signing keys of signature version 4, each of which takes four HMACs to derive. A cached key is found only with
+ * its secret key, so none can outlive a revocation.
  */
 import { BoundedMap } from '../../../base/index.ts';
 import { type HmacKey, hmac, hmacKey } from './hmac.ts';
