@@ -29,7 +29,7 @@ interface SourceRange extends ObjectRange {
  * Fills `into` with the block's bytes from `start` on. A source that holds most of them is read in one request, and the
  * others are copied over its gaps: that costs less than a transfer for each of its extents.
  *
- * By default the read counts as a scan: a copy for a write must not displace what guests read from the caches.
+ * By default the read counts as a scan: a copy for a write must not displace what guests read from the disk cache.
  */
 export async function readComposed(
   block: ComposedBlock,

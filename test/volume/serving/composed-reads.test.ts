@@ -54,7 +54,7 @@ it.each([
   expect(into.join('')).toBe(layout.replace(/./g, '$&$&').slice(1, -1));
 });
 
-it('marks a read as a scan for the caches, unless a guest has requested it', () => {
+it('marks a read as a scan, unless a guest has requested it', () => {
   const block = compose('23');
   void readComposed(block, 0, new Uint8Array(UNIT), UNIT);
   void readComposed(block, 0, new Uint8Array(UNIT), UNIT, false);
