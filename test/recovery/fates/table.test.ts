@@ -1,6 +1,14 @@
 /** Compares each declared fate with what a real recovery, adoption and site restore do to that field. */
 import { isDeepStrictEqual } from 'node:util';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import {
+  sampleEntry,
+  sampleSettings,
+  sampleState,
+  UNOWNED,
+  under,
+  VOLUME_WITH,
+} from '../../../chaos/fixtures/registry-samples.ts';
 import { quietCommand } from '../../../chaos/sim/model/backups/commands.ts';
 import { makeDeterministic } from '../../../chaos/sim/model/backups/determinism.ts';
 import { ZEROS } from '../../../chaos/sim/model/cells.ts';
@@ -22,7 +30,6 @@ import { readCopies } from '../../../src/recovery/registry-backups.ts';
 import { decodeEntry } from '../../../src/registry/entries.ts';
 import { propose, type StoredEntry } from '../../../src/registry/index.ts';
 import { NOON } from '../../registry/harness.ts';
-import { sampleEntry, sampleSettings, sampleState, UNOWNED, under, VOLUME_WITH } from './samples.ts';
 
 type State = readonly StoredEntry[];
 
