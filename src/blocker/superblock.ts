@@ -51,14 +51,16 @@ export function decodeSuperblock(
       },
     );
   }
+  if (typeof found.clusterId !== 'string') throw damaged(place, null);
   if (clusterId !== null && found.clusterId !== clusterId) {
-    throw new ArchipelagoError('conflict', `${place} belongs to cluster ${String(found.clusterId)}, not ${clusterId}`, {
+    throw new ArchipelagoError('conflict', `${place} belongs to cluster ${found.clusterId}, not ${clusterId}`, {
       hint: 'point this node at the store of its own cluster',
     });
   }
   const { incarnation = 0, keyId } = found;
-  if (typeof found.clusterId !== 'string' || !Number.isSafeInteger(incarnation)) throw damaged(place, null);
-  const plain = { clusterId: found.clusterId, incarnation: incarnation as number };
+  if (typeof incarnation !== 'number' || !Number.isSafeInteger(incarnation) || incarnation < 0)
+    throw damaged(place, null);
+  const plain = { clusterId: found.clusterId, incarnation };
   if (found.version < VERSION && keyId === undefined) return plain;
   if (found.version < VERSION || typeof keyId !== 'string' || !KEY_ID.test(keyId)) throw damaged(place, null);
   return { ...plain, keyId };
