@@ -6,6 +6,7 @@ import { type Token, tokenRecord } from './accounts/tokens.ts';
 import { type DamageEntry, damageEntry, damageKey } from './health/damage.ts';
 import { type HealthMute, healthMute } from './health/mutes.ts';
 import { type ScrubRecord, scrubRecord } from './health/scrub.ts';
+import { FIRST_LEVEL, LATEST_LEVEL } from './levels.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
 import {
   type AccountIdentity,
@@ -146,5 +147,7 @@ export function decodeEntry(key: string, bytes: Uint8Array): RegistryEntry {
   const entry = { kind, value: unpack(FORMATS[kind].schema, bytes, what) } as RegistryEntry;
   const own = keyOf(entry.kind, entry.value as never);
   if (own !== key) throw corrupt(what, `its value belongs to key ${JSON.stringify(own)}`);
+  if (entry.kind === 'counters' && (entry.value.level ?? FIRST_LEVEL) > LATEST_LEVEL)
+    throw corrupt(what, `its feature level ${entry.value.level} exceeds its format version`);
   return entry;
 }

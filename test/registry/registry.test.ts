@@ -110,6 +110,12 @@ describe('load', () => {
       'format version 99',
       (stored) => stored.set('c', Buffer.of(99, 0x7b, 0x7d)),
     ],
+    [
+      'a newer level in an older format',
+      'corrupt',
+      'feature level 99',
+      (stored) => stored.set('c', json({ nextVolumeId: 9, nextGeneration: 9, level: 99 })),
+    ],
     ['no format', 'corrupt', 'empty', (stored) => stored.set('c', Buffer.of())],
     ['no JSON', 'corrupt', 'not JSON', (stored) => stored.set('c', Buffer.of(1, 0x7b))],
     [
