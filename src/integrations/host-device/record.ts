@@ -59,20 +59,31 @@ export async function readRecord(directory: string, id: string): Promise<DeviceR
   }
 }
 
-function parseRecord(text: string, path: string): DeviceRecord {
+export function parseRecord(text: string, path: string): DeviceRecord {
   const values = new Map(text.split('\n').map((line) => line.split(' ', 2) as [string, string]));
+  const invalid = (problem: string) =>
+    new ArchipelagoError('corrupt', `${path} is not a valid device record: ${problem}`);
   const value = (name: string): string => {
     const encoded = values.get(name);
-    if (encoded === undefined)
-      throw new ArchipelagoError('corrupt', `${path} is not a valid device record: it has no ${name}`);
-    return decodeURIComponent(encoded);
+    if (encoded === undefined) throw invalid(`it has no ${name}`);
+    try {
+      return decodeURIComponent(encoded);
+    } catch {
+      throw invalid(`its ${name} is not percent-encoded UTF-8`);
+    }
+  };
+  // With NaN, a running helper would count as dead, and a successor would lose the tie to the open.
+  const number = (name: string): number => {
+    const text = value(name);
+    if (/^\d+$/.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+    throw invalid(`its ${name} is not a number`);
   };
   const optional = (name: string) => (values.has(name) ? value(name) : null);
   return {
     id: value('id'),
     name: value('name'),
     readOnly: value('readOnly') === 'yes',
-    opening: values.has('opening') ? Number(value('opening')) : null,
+    opening: values.has('opening') ? number('opening') : null,
     standsInFor: values.get('standsInFor') ?? null,
     clusterId: optional('clusterId'),
     driver: value('driver') as HostDeviceDriver,
@@ -84,7 +95,7 @@ function parseRecord(text: string, path: string): DeviceRecord {
     boot: optional('boot'),
     server: value('server'),
     waitSeconds: optional('waitSeconds'),
-    helperPid: Number(value('keeper')),
+    helperPid: number('keeper'),
     started: value('started'),
   };
 }
