@@ -1,4 +1,5 @@
 /** Parses the parts of Proxmox VE's storage.cfg, VM configurations and LVM filter that `doctor` needs. */
+import { ArchipelagoError } from '../../base/index.ts';
 
 const DEFAULT_SOCKETS = '/srv/archipelago-data/*/admin.sock';
 /** From this machine version on, Proxmox passes the plugin's options to QEMU, and with them `reconnect-delay`. */
@@ -49,7 +50,16 @@ export function parseGuest(text: string): Guest {
 /** The first rule that matches decides, such as "r|/dev/zd.*|". A rule can have other delimiters. */
 export function isScannedByLvm(filter: string, device: string): boolean {
   const rules = Array.from(filter.matchAll(/"([ar])[^"]([^"]*)[^"]"/g));
-  return rules.find(([, , pattern]) => new RegExp(pattern!).test(device))?.[1] !== 'r';
+  return rules.find(([, , pattern]) => matchesRule(pattern!, device))?.[1] !== 'r';
+}
+
+/** LVM has its own dialect of regular expressions. */
+function matchesRule(pattern: string, device: string): boolean {
+  try {
+    return new RegExp(pattern).test(device);
+  } catch (cause) {
+    throw new ArchipelagoError('invalid-argument', `cannot evaluate '${pattern}' in LVM's global_filter`, { cause });
+  }
 }
 
 function machineOf(settings: ReadonlyMap<string, string>): number | null {

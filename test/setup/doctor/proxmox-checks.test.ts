@@ -129,6 +129,13 @@ it.each([
   expect(await check()).toEqual(isScanned ? [found('warning', 'LVM scans', '', 'global_filter')] : []);
 });
 
+it('names a rule of the LVM filter that it cannot evaluate', async () => {
+  program('sbin/lvmconfig', `echo 'global_filter=["r|/dev/sd[|"]'`);
+  expect(await check()).toMatchObject([
+    { severity: 'unchecked', reason: expect.stringContaining("evaluate '/dev/sd[' in LVM's global_filter") },
+  ]);
+});
+
 it('reports guests that would not wait for the node', async () => {
   program('bin/systemctl', 'echo pve-guests.service');
   expect(await check()).toEqual([found('warning', 'is not ordered before pve-ha-lrm.service.')]);
