@@ -11,9 +11,12 @@ const links = () => import('./targets/links.ts');
 const maps = () => import('./targets/maps.ts');
 const metadata = () => import('./targets/metadata.ts');
 const nbd = () => import('./targets/nbd.ts');
+const platforms = () => import('./targets/platforms.ts');
+const registry = () => import('./targets/registry.ts');
 const s3 = () => import('./targets/s3.ts');
 const settings = () => import('./targets/settings.ts');
 const signOn = () => import('./targets/sign-on.ts');
+const store = () => import('./targets/store.ts');
 const tenants = () => import('./targets/tenants.ts');
 
 export const TARGETS: Readonly<Record<string, Entry>> = {
@@ -26,7 +29,14 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   'map-header': ['volume headers of versions 1 and 2', async () => (await maps()).fuzzHeader],
   journal: ['chains of segments, with all kinds of map records', async () => (await maps()).fuzzJournal],
   'object-index': ['its pages, cells and journal records', async () => (await metadata()).fuzzObjectIndex],
+  'object-record': ['versions with their moves, and ended shares', async () => (await metadata()).fuzzObjectRecord],
+  'registry-entry': ['registry states with entries of all kinds', async () => (await registry()).fuzzEntries],
+  'registry-command': ['all registry commands, applied to a state', async () => (await registry()).fuzzCommand],
   'registry-backup': ['registry backups and their entries', async () => (await metadata()).fuzzRegistryBackup],
+  superblock: ['superblocks of versions 1 to 3', async () => (await store()).fuzzSuperblock],
+  'key-slots': ['the key slots and keys of an encrypted store', async () => (await store()).fuzzKeySlots],
+  sealed: ['its pages, journal records and registry backups', async () => (await store()).fuzzSealed],
+  sectors: ['its block cipher, native against portable', async () => (await store()).fuzzSectors],
   'cache-index': ['the index files of the disk cache', async () => (await diskCache()).fuzzCacheIndex],
   manifest: ['backup manifests and chunk files', async () => (await backups()).fuzzManifest],
   'backup-index': ['manifests of version 2 with their index nodes', async () => (await backupIndex()).fuzzIndex],
@@ -34,18 +44,24 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   catalog: ['the catalogs of site backups', async () => (await backups()).fuzzCatalog],
   'object-rows': ['the object records of site backups', async () => (await backups()).fuzzObjectRows],
   envelope: ['encrypted backup files', async () => (await backups()).fuzzEnvelope],
+  's3-signature': ['Authorization headers of signature version 4', async () => (await s3()).fuzzSignature],
   's3-chunks': ['aws-chunked bodies, signed and unsigned', async () => (await s3()).fuzzChunks],
   policy: ['bucket policies and their evaluation', async () => (await s3()).fuzzPolicy],
   'form-policy': ['the policies of POST forms', async () => (await s3()).fuzzFormPolicy],
-  xml: ['lifecycle, CORS, tagging and multipart documents', async () => (await s3()).fuzzXml],
+  xml: ['lifecycle, CORS, encryption, tagging and part lists', async () => (await s3()).fuzzXml],
   'tenant-request': ['keys, links, trash, moves, search and tickets', async () => (await tenants()).fuzzRequest],
   token: ['tokens, download tickets and stored links', async () => (await tenants()).fuzzToken],
-  'sign-on': ['OpenID Connect callbacks, ID tokens and claims', async () => (await signOn()).fuzzSignOn],
+  'sign-on': ['OpenID Connect metadata, callbacks and ID tokens', async () => (await signOn()).fuzzSignOn],
   keystone: ["Keystone's responses to the validation of a token", async () => (await keystone()).fuzzKeystone],
   'zip-names': ['object names as paths in a ZIP download', async () => (await tenants()).fuzzArchiveNames],
   hashmap: ['the JSON of hashmaps, compared with JSON.parse', async () => (await tenants()).fuzzHashmap],
   cron: ['the expressions of schedules', async () => (await settings()).fuzzCron],
   credentials: ['AWS credentials files', async () => (await settings()).fuzzCredentials],
+  'node-toml': ['the configuration file of a node', async () => (await settings()).fuzzNodeFile],
+  csi: ['the parameters of storage classes, and volume ids', async () => (await platforms()).fuzzCsi],
+  ini: ['the configuration files of OpenStack', async () => (await platforms()).fuzzIni],
+  proxmox: ["Proxmox's storages and guests, and the LVM filter", async () => (await platforms()).fuzzProxmox],
+  'device-record': ['the records of mapped volumes', async () => (await platforms()).fuzzDeviceRecord],
 };
 
 export async function loadTarget(name: string): Promise<FuzzTarget> {

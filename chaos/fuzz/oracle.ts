@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { ArchipelagoError, ERROR_CODES } from '../../src/base/index.ts';
 import { S3Error } from '../../src/gateway/s3/errors.ts';
+import { StatusError } from '../../src/integrations/csi/errors.ts';
 import { ObjectError } from '../../src/objects/operations/types.ts';
 import { InvalidPolicy } from '../../src/objects/policy/document.ts';
 import type { Mutator } from './mutator.ts';
@@ -14,6 +15,7 @@ export function codeOf(error: unknown): string {
   if (error instanceof InvalidPolicy) return 'MalformedPolicy';
   if (error instanceof ObjectError) return error.reason;
   if (error instanceof S3Error) return error.code;
+  if (error instanceof StatusError) return `gRPC status ${error.status}`;
   if (error instanceof ArchipelagoError && ERROR_CODES.includes(error.code) && !hidesBug(error)) return error.code;
   throw error;
 }

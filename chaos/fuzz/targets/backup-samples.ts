@@ -32,8 +32,14 @@ export const RUN_SUMMARY = {
 };
 
 export const CATALOG: Catalog = {
-  ...{ clusterId: 'c', at: TIME, accounts, trashRetentionMs: 0, hasObjects: true, level: 6, nextVolumeId: 9 },
-  ...{ otherIds: ['8'], snapshotParts: [ID], unfinishedParts: [ID], objects: { at: TIME, parts: [ID], accounts } },
+  ...{ clusterId: 'c', at: TIME, accounts, trashRetentionMs: 0, hasObjects: true, level: 7, nextVolumeId: 9 },
+  ...{
+    otherIds: ['8'],
+    busyIds: ['3'],
+    snapshotParts: [ID],
+    unfinishedParts: [ID],
+    objects: { at: TIME, parts: [ID], accounts },
+  },
   schedules: [{ scheduleId: ID, name: 'nightly', cron: '@daily', keep: { last: 3 } }],
   counts: { users: 1, tokens: 1, trashed: 0 },
   secrets: {

@@ -1,5 +1,6 @@
 /** Keystone's response to a validation. It gives a verdict that the response supports, or a fault without its text. */
 import assert from 'node:assert/strict';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import { KeystoneFault, parseValidation, type Validation } from '../../../src/services/keystone/response.ts';
 import type { Mutator } from '../mutator.ts';
 
@@ -15,13 +16,14 @@ const TOKEN = {
 
 export async function fuzzKeystone(mutator: Mutator): Promise<void> {
   const status = mutator.chance(0.8) ? 200 : mutator.pick([201, 302, 401, 403, 404, 500]);
+  mutator.hasMutated = status !== 200;
   const body = mutator.json({ token: TOKEN, error: { code: 401, message: 'SECRET' } });
   let verdict: Validation;
   try {
     verdict = parseValidation(status, body, { adminRoles: ['member'], readerRoles: ['reader'] });
   } catch (error) {
     assert(error instanceof KeystoneFault && !error.message.includes('SECRET'), error as Error);
-    return;
+    throw new ArchipelagoError('unavailable', error.message);
   }
   if (typeof verdict === 'string') return assert.equal(verdict === 'invalid', status !== 200);
   const { token } = JSON.parse(body);

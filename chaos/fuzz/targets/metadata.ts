@@ -2,12 +2,15 @@
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
-import { crc32, type Generation, hex16 } from '../../../src/base/index.ts';
+import { ArchipelagoError, crc32, type Generation, hex16 } from '../../../src/base/index.ts';
 import { decodeCell, encodeCell } from '../../../src/mapper/table/core/cell.ts';
 import { decodeKeyChanges, encodeKeyChanges } from '../../../src/mapper/table/core/change.ts';
 import { encodePage, encodeRef, TablePage } from '../../../src/mapper/table/core/page.ts';
 import { containerEntry } from '../../../src/objects/codec.ts';
+import { objectEntry, objectOf } from '../../../src/objects/object-codec.ts';
 import { decodeRecord } from '../../../src/objects/repair/records.ts';
+import { beforeDeletion } from '../../../src/objects/sharing/ended.ts';
+import { countedAudiences, sharedPathEntry } from '../../../src/objects/sharing/records.ts';
 import { decodeFrame, encodeFrame, type FrameBody } from '../../../src/raft/wire.ts';
 import { backupText, decodeBackup } from '../../../src/recovery/registry-backup/format.ts';
 import { decodeEntry } from '../../../src/registry/entries.ts';
@@ -40,6 +43,34 @@ const CELL = encodeCell({
   ...containerEntry(data, { objects: 1, bytes: 2, createdAtMs: 3, modifiedAtMs: 4, headers: { name: 'value' } }),
   blocks: [{ generation: REF.generation, first: 7, count: 2 }],
 });
+
+const LINK = { name: 'old', version: 2 };
+const GRANTS = [{ access: 'read', text: 'other', audience: 'other' }] as const;
+const RECORDS = [
+  objectEntry(Buffer.from('oacme\0bucket\0name'), {
+    ...{ upload: 'u', size: 0, blockBytes: 4096, blocks: [], snapshot: null, etag: 'e', contentType: 'text/plain' },
+    ...{ headers: {}, modifiedAtMs: 1, deleteAt: null, version: 3, isVersioned: true, isUncharged: true, freeMoves: 1 },
+    ...{ movedFrom: LINK, movedTo: { ...LINK, marker: 4 }, twin: LINK, deletion: { id: 'd', folderLength: 1 } },
+  }),
+  sharedPathEntry(
+    { account: 'acme', container: 'bucket' },
+    {
+      ...{ name: 'name', grants: GRANTS, link: 'token', isFolder: true },
+      ended: { grants: GRANTS, grantsVersion: 1, link: 'old', linkVersion: 2, resetAtMs: 3 },
+    },
+  ),
+];
+
+export function fuzzObjectRecord(mutator: Mutator): void {
+  const entry = mutator.pick(RECORDS);
+  const cell = encodeCell({ ...entry, value: mutator.bytes(entry.value) });
+  const record = decodeRecord(Buffer.from(entry.key).toString('latin1'), cell);
+  if (record === 'corrupt') throw new ArchipelagoError('corrupt', 'the record is damaged');
+  mustSucceed(() => {
+    if (record?.kind === 'o') objectOf(objectEntry(entry.key, record.value));
+    if (record?.kind === 'p' && 'grants' in record.value) countedAudiences(beforeDeletion(record.value));
+  });
+}
 
 export function fuzzObjectIndex(mutator: Mutator): void {
   const level = mutator.pick([0, 0, 1]);
@@ -82,6 +113,8 @@ export function fuzzRegistryBackup(mutator: Mutator): void {
   const sample = [...backupText(ORIGIN, [ACCOUNT])].slice(0, -1);
   const lines = mutator.list(sample, 0.1).map((line) => `${mutator.json(JSON.parse(line), 0.5)}\n`);
   const end = mutator.json({ entries: lines.length - 1, sha256: hash('sha256', lines.join('')) }, 0.1);
-  const backup = decodeBackup(mutator.bytes(gzipSync(`${lines.join('')}${end}\n`), 0.05), 'the backup');
+  // The backup in an encrypted store has several gzip members.
+  const members = mutator.split(Buffer.from(`${lines.join('')}${end}\n`)).map((member) => gzipSync(member));
+  const backup = decodeBackup(mutator.bytes(Buffer.concat(members), 0.05), 'the backup');
   for (const { key, value } of backup.entries) decodeEntry(key, value);
 }

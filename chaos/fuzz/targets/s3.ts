@@ -1,13 +1,15 @@
-/** The bodies of S3 requests. */
+/** The signatures and bodies of S3 requests. */
 import assert from 'node:assert/strict';
 import { createHmac, hash } from 'node:crypto';
 import { narrowPolicy } from '../../../src/backup/objects/later/settings.ts';
 import { collect } from '../../../src/base/index.ts';
 import { hmacKey } from '../../../src/gateway/s3/auth/hmac.ts';
-import { ChunkSignatures } from '../../../src/gateway/s3/auth/signature-v4.ts';
+import { ALGORITHM, ChunkSignatures, headerSignatureV4 } from '../../../src/gateway/s3/auth/signature-v4.ts';
 import { openBody } from '../../../src/gateway/s3/body/body.ts';
 import { CHECKSUM_ALGORITHMS, checksumHeader, createChecksum } from '../../../src/gateway/s3/body/checksums.ts';
+import { checkRule } from '../../../src/gateway/s3/buckets/encryption.ts';
 import { parseCors } from '../../../src/gateway/s3/cors-rules.ts';
+import { S3Error } from '../../../src/gateway/s3/errors.ts';
 import { enforcePolicy, parsePolicy as parseFormPolicy } from '../../../src/gateway/s3/forms/policy.ts';
 import { parseLifecycle, renderLifecycle } from '../../../src/gateway/s3/lifecycle-xml.ts';
 import { parsePartList } from '../../../src/gateway/s3/multipart/parameters.ts';
@@ -22,6 +24,32 @@ import { checkStream, mustSucceed } from '../oracle.ts';
 
 const KEY = Buffer.alloc(32);
 const SIGNED = { timestamp: '20260131T120000Z', scope: '20260131/region/s3/aws4_request', signature: '0'.repeat(64) };
+
+/** Node's HMAC signs the request, because the gateway has an implementation and a key cache of its own. */
+export function fuzzSignature(mutator: Mutator): void {
+  const [secret, region] = [mutator.text('secret', 0.2), mutator.text('region', 0.2)];
+  const [scope, value] = [SIGNED.scope.replace('region', () => region), mutator.pick(['a', 'a b'.repeat(999)])];
+  const signed = { host: 'host', 'x-amz-date': SIGNED.timestamp, 'x-amz-meta-a': value };
+  const names = Object.keys(signed).join(';');
+  const lines = Object.entries(signed).map((entry) => entry.join(':'));
+  const canonical = hash('sha256', ['GET', '/b/a', '', ...lines, '', names, hash('sha256', '')].join('\n'));
+  const signature = [...scope.split('/'), `${ALGORITHM}\n${SIGNED.timestamp}\n${scope}\n${canonical}`]
+    .reduce((key, text) => createHmac('sha256', key).update(text).digest(), Buffer.from(`AWS4${secret}`))
+    .toString('hex');
+  const parameters = `Credential=key/${scope}, SignedHeaders=${names}, Signature=${signature}`;
+  const headers = { ...signed, 'x-amz-date': mutator.text(SIGNED.timestamp, 0.1), 'x-amz-meta-a': value };
+  const [path, sent] = [mutator.text('/b/a', 0.1), mutator.text(parameters, 0.5)];
+  const locations = [{ host: 'host', path: encodeURI(path.toWellFormed()) }];
+  const request = { method: 'GET', headers, allHeaders: headers, locations, query: new Map(), repeated: [] };
+  const { isSignedWith } = headerSignatureV4({ ...request, bucket: null }, sent, Date.UTC(2026, 0, 31, 12));
+  assert(!isSignedWith(`${secret}x`));
+  const isIntact = sent === parameters && path === '/b/a' && headers['x-amz-date'] === SIGNED.timestamp;
+  if (!isSignedWith(secret)) {
+    assert(!isIntact, 'a valid signature is accepted');
+    throw new S3Error('SignatureDoesNotMatch');
+  }
+  assert(sent.includes(signature) && path === '/b/a');
+}
 
 export function fuzzChunks(mutator: Mutator): Promise<void> {
   const [isSigned, hasTrailer] = mutator.pick([
@@ -131,6 +159,15 @@ const Rule = [
 const DOCUMENTS: [root: string, content: XmlTree, use: (element: XmlElement) => unknown][] = [
   ['LifecycleConfiguration', { Rule }, (element) => renderXml(renderLifecycle(parseLifecycle(element, () => 'id')))],
   ['CORSConfiguration', { CORSRule: { AllowedOrigin: '*', AllowedMethod: 'GET', MaxAgeSeconds: 9 } }, parseCors],
+  [
+    'Rule',
+    {
+      ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'AES256' },
+      BucketKeyEnabled: true,
+      BlockedEncryptionTypes: { EncryptionType: 'SSE-C' },
+    },
+    checkRule,
+  ],
   ['Tagging', { TagSet: { Tag } }, (element) => parseTagging(element, 10)],
   ['CompleteMultipartUpload', { Part: { PartNumber: 1, ETag: '"e"', ChecksumCRC32: 'AAAAAA==' } }, parsePartList],
 ];

@@ -14,33 +14,36 @@ const METADATA = {
   ...{ issuer: ORIGIN, jwks_uri: `${ORIGIN}/keys`, id_token_signing_alg_values_supported: ['EdDSA'] },
   ...{ authorization_endpoint: ORIGIN, token_endpoint: `${ORIGIN}/token`, userinfo_endpoint: `${ORIGIN}/user` },
 };
-const responses = new Map([
-  ['/.well-known/openid-configuration', JSON.stringify(METADATA)],
-  ['/keys', JSON.stringify({ keys: [publicKey.export({ format: 'jwk' })] })],
-]);
+const KEYS = { keys: [{ ...publicKey.export({ format: 'jwk' }), alg: 'EdDSA', use: 'sig' }] };
+const responses = new Map<string, string>();
 // The provider needs no socket.
 const transport = () => async (url: string) =>
   new Response(responses.get(url.slice(ORIGIN.length)), { headers: { 'content-type': 'application/json' } });
 
 const storedPerson = z.object(personFields(z));
 const storedLabel = z.object(labelFields(z)).partial().optional();
-const signOn = new SingleSignOn({
-  ...{ authentication, clock: stoppedClock(), log: silentLog, transport },
-  settings: {
-    ...{ issuer: ORIGIN, clientId: 'client', clientSecretFile: null, scopes: ['email'], label: '' },
-    newAccounts: { claim: 'realm.roles', value: 'staff', quotaBytes: 1, quotaObjects: 1 },
-  },
-  async findUser({ person, quota, label }) {
-    storedPerson.parse(person);
-    storedLabel.parse(label);
-    return quota === null && label === undefined ? 'not-linked' : { account: 'acme', name: 'u', linkId: 'link' };
-  },
-});
-const handler = { handle: (request: HttpRequest) => signOn.handle(request, request.url) };
+const createSignOn = () =>
+  new SingleSignOn({
+    ...{ authentication, clock: stoppedClock(), log: silentLog, transport },
+    settings: {
+      ...{ issuer: ORIGIN, clientId: 'client', clientSecretFile: null, scopes: ['email'], label: '' },
+      newAccounts: { claim: 'realm.roles', value: 'staff', quotaBytes: 1, quotaObjects: 1 },
+    },
+    async findUser({ person, quota, label }) {
+      storedPerson.parse(person);
+      storedLabel.parse(label);
+      return quota === null && label === undefined ? 'not-linked' : { account: 'acme', name: 'u', linkId: 'link' };
+    },
+  });
 const encode = (content: string | Buffer) => Buffer.from(content).toString('base64url');
 
 /** The secret is random, and is left out of the mutations of text so that a seed repeats them. */
 export async function fuzzSignOn(mutator: Mutator): Promise<void> {
+  // An instance caches the metadata.
+  const signOn = createSignOn();
+  const handler = { handle: (request: HttpRequest) => signOn.handle(request, request.url) };
+  responses.set('/.well-known/openid-configuration', mutator.json(METADATA, 0.2));
+  responses.set('/keys', mutator.json(KEYS, 0.1));
   const { url, secret } = JSON.parse((await send(handler, ['POST', '/v1/oidc/start'])).body);
   const { state = '', nonce = '' } = Object.fromEntries(new URL(url).searchParams);
   const idToken = { iss: ORIGIN, aud: 'client', sub: 'person', iat: 1, exp: 2 ** 32, nonce: 'NONCE', name: 'A B' };

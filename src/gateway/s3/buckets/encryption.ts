@@ -53,7 +53,7 @@ export const BUCKET_ENCRYPTION_ROUTES = bucketRoutes([
   },
 ]);
 
-function checkRule(rule: XmlElement): void {
+export function checkRule(rule: XmlElement): void {
   rule.only(...Object.keys(RULE));
   // A bucket key affects only SSE-KMS.
   if (!/^(true|false)$/.test(rule.textOf('BucketKeyEnabled') ?? 'false'))
