@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { addContents } from './package/contents.ts';
 import { buildDriverPackages } from './package/openstack.ts';
-import { requireBuildTools, run } from './package/tools.ts';
+import { BUILD_TOOLS, COMPRESSIONS, requireTools, run } from './package/tools.ts';
 import { PackageTree } from './package/tree.ts';
 
 const ROOT = resolve(import.meta.dirname, '..');
@@ -20,18 +20,12 @@ Debian package.
   --compression TYPE   gzip (default), xz (smallest, slow) or none (fastest)
 `;
 
-const COMPRESSIONS: Readonly<Record<string, readonly string[]>> = {
-  gzip: ['-Zgzip', '-z1'],
-  xz: ['-Zxz'],
-  none: ['-Znone'],
-};
-
 async function buildPackage(output: string, version: string, compression: string): Promise<string> {
   if (!/^\d+\.\d+\.\d+([+~][A-Za-z0-9.+~]+)?$/.test(version))
     throw new Error(`invalid version '${version}': use a form like 1.2.3, 1.2.3+site1 or 1.2.3~rc1`);
   if (!Object.hasOwn(COMPRESSIONS, compression))
     throw new Error(`unknown compression '${compression}': use ${Object.keys(COMPRESSIONS).join(', ')}`);
-  requireBuildTools();
+  requireTools(BUILD_TOOLS);
   const architecture = run(ROOT, 'dpkg', '--print-architecture').trim();
   const epoch = process.env['SOURCE_DATE_EPOCH'];
   const date = epoch ? new Date(Number(epoch) * 1000) : new Date();

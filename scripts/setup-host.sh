@@ -32,6 +32,7 @@ packages=(
   librados-dev libradospp-dev g++ # what the store `rados` is built with
   systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers
   dpkg-dev binutils lintian man-db # the Debian package and its checks
+  gnupg                           # signs a release
   faketime strace acl             # clock skew, a slow disk and ACLs, for the tests of `doctor`
   glusterfs-server                # a directory that several hosts share
   mypy libperl-critic-perl shellcheck # `npm run check`

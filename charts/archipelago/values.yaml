@@ -1,7 +1,7 @@
 # docs/reference/helm-chart.md explains these values.
 
 image:
-  # Required: an image that was built from debian/Dockerfile.
+  # An image that was built from debian/Dockerfile. Required, unless this chart is from a release that has set it.
   repository: ""
   # Defaults to the chart's version.
   tag: ""

@@ -9,7 +9,7 @@ const RECIPES: Claim = { test: 'e2e/manual/recipes.long.test.ts' };
 const KUBERNETES: Claim = { test: 'e2e/platforms/kubernetes-pods.long.test.ts' };
 const CHART: Claim = { test: 'e2e/platforms/kubernetes-chart.long.test.ts' };
 const PROXMOX: Claim = { test: 'e2e/platforms/proxmox.system.test.ts' };
-const NPM_INSTALL: Claim = { notRun: 'the test hosts cannot reach a registry' };
+const RELEASE: Claim = { test: 'e2e/installation/release.long.test.ts' };
 
 const onHosts = (...sections: readonly string[]): Record<string, Claim> =>
   Object.fromEntries(sections.map((section) => [section, { test: 'e2e/cluster/operating.long.test.ts' }]));
@@ -32,7 +32,9 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
       'Hosts with npm',
     ),
     'Debian package': { notRun: 'it downloads packages; the tests call the same build' },
-    'Installing with npm': NPM_INSTALL,
+    'Installing from a release': RELEASE,
+    'Files of a release': RELEASE,
+    'Installing with npm': RELEASE,
     'Moving from npm': { test: 'e2e/installation/debian-package-host.long.test.ts' },
   },
   'docs/guides/operating.md': onHosts(
@@ -43,7 +45,12 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     'Full store',
   ),
   'docs/guides/monitoring.md': onHosts('Current load', 'Prometheus', 'Events and logs'),
-  'docs/guides/upgrading.md': { ...onHosts('Rolling upgrade'), 'Upgrading with npm': NPM_INSTALL },
+  'docs/guides/upgrading.md': {
+    ...onHosts('Rolling upgrade'),
+    'Upgrading from a repository': RELEASE,
+    'Upgrading with npm': { notRun: 'the test hosts cannot reach a registry' },
+    Downgrade: RELEASE,
+  },
   'docs/guides/troubleshooting.md': onHosts('Running doctor', 'Scrub'),
   'docs/guides/disaster-recovery.md': {
     ...onHosts('Backup', 'Lost majority', 'Lost cluster', 'Adoption', 'Damaged map', 'Damaged object index'),

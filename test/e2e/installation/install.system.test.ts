@@ -9,15 +9,14 @@ import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { writeHereReadThere } from '../support/main-job.ts';
+import { USER_PATH } from '../support/npm.ts';
 import { atTestEnd, run } from '../support/processes.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 
 const suite = requireTools(['git', 'npm', 'qemu-io']);
 
-/** A user's PATH, without the directories that `npm` adds for this checkout. */
-const PATH = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('node_modules/.bin'));
-const NODES = { "the system's Node": PATH, 'Node 24': [dirname(process.execPath), ...PATH] };
+const NODES = { "the system's Node": USER_PATH, 'Node 24': [dirname(process.execPath), ...USER_PATH] };
 
 const ORIGINS = {
   'the packed archive': async () => {

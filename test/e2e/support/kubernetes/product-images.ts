@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
+import { type AtEnd, Ending } from '../../../../chaos/process/ending.ts';
 import { buildPackage, PACKAGE_TOOLS } from '../debian-package.ts';
 import { SCRIPTS } from '../host.ts';
 import type { Hosts } from '../hosts.ts';
@@ -22,37 +23,42 @@ const DOCKERFILE = resolve(import.meta.dirname, '../../../../debian/Dockerfile')
  * for `importImages`. Docker keeps no image.
  */
 export async function buildProductImages(hosts: Hosts, versions: Readonly<Record<string, string>>): Promise<string> {
-  const id = randomUUID();
-  const base = `localhost/archipelago-base:${id}`;
-  const builds = Object.entries(versions).map(([tag, version]) => ({
-    image: `${PRODUCT_REPOSITORY}:${tag}`,
-    context: hosts.directory(`package-${tag}`),
-    version,
-  }));
-  const images = builds.map(({ image }) => image);
-  const baseArchive = (await run(join(SCRIPTS, 'debian'), ['base'])).trim();
-  const proxy = await servePackages(join(dirname(baseArchive), 'packages'));
+  const archive = `${randomUUID()}.tar`;
+  const images = Object.keys(versions).map((tag) => `${PRODUCT_REPOSITORY}:${tag}`);
+  const ending = new Ending();
   try {
-    await run('docker', ['import', baseArchive, base]);
-    for (const { image, context, version } of builds) {
+    const { base, proxy } = await provideBaseImage(ending.add);
+    ending.add(() => runToEnd('docker', ['image', 'rm', ...images]));
+    for (const [tag, version] of Object.entries(versions)) {
+      const context = hosts.directory(`package-${tag}`);
       await buildPackage(context, version);
       await run('docker', [
         'build',
         '--force-rm',
         '--network=host',
         `--build-arg=BASE=${base}`,
-        `--build-arg=http_proxy=http://127.0.0.1:${(proxy.address() as AddressInfo).port}`,
+        `--build-arg=http_proxy=${proxy}`,
         `--file=${DOCKERFILE}`,
-        `--tag=${image}`,
+        `--tag=${PRODUCT_REPOSITORY}:${tag}`,
         context,
       ]);
     }
-    await run('docker', ['save', `--output=${join(imagesDirectory(hosts), `${id}.tar`)}`, ...images]);
-    return `${id}.tar`;
+    await run('docker', ['save', `--output=${join(imagesDirectory(hosts), archive)}`, ...images]);
+    return archive;
   } finally {
-    proxy.close();
-    await runToEnd('docker', ['image', 'rm', ...images, base]);
+    await ending.run();
   }
+}
+
+/** Imports a minimal Debian image. Its apt needs the proxy, which has the packages of the test hosts. */
+export async function provideBaseImage(atEnd: AtEnd): Promise<{ base: string; proxy: string }> {
+  const base = `localhost/archipelago-base:${randomUUID()}`;
+  const archive = (await run(join(SCRIPTS, 'debian'), ['base'])).trim();
+  const server = await servePackages(join(dirname(archive), 'packages'));
+  atEnd(() => server.close());
+  await run('docker', ['import', archive, base]);
+  atEnd(() => runToEnd('docker', ['image', 'rm', base]));
+  return { base, proxy: `http://127.0.0.1:${(server.address() as AddressInfo).port}` };
 }
 
 /** An HTTP proxy for apt that responds to every URL with the directory's file of that name. */

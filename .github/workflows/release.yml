@@ -1,0 +1,140 @@
+# Publishes the version of a tag: its files as a release, its image in the repository's registry, and the APT repository
+# as its site. CONTRIBUTING.md lists the settings that this needs.
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+
+permissions:
+  contents: read
+
+# The APT repository of each release includes the packages of the previous one.
+concurrency: release
+
+defaults:
+  run:
+    shell: bash
+
+env:
+  GH_REPO: ${{ github.repository }}
+
+jobs:
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The tests of mixed versions check out earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - name: .ci/run
+        uses: ./.github/actions/ci
+
+  # Only this job has the signing key, and it cannot publish.
+  build:
+    needs: test
+    runs-on: ubuntu-24.04
+    container: node:24-bookworm
+    environment: release
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - name: Install the tools
+        run: |
+          git config --global --add safe.directory "$PWD"
+          apt-get update
+          apt-get install --yes --no-install-recommends apt-utils binutils dpkg-dev g++ gh gnupg libradospp-dev
+          # The client of Debian 12 is too old for the runner's Docker daemon.
+          micromamba create --yes --prefix /opt/tools --override-channels -c conda-forge docker-cli kubernetes-helm=4.2
+          ln -s /opt/tools/bin/{docker,helm} /usr/local/bin
+          npm ci
+      # A site may have 1 GB, which limits their number.
+      - name: Download the packages of the last ten releases
+        env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          gh api "repos/$GH_REPO/releases" --jq 'map(select(.draft | not))[:10][].tag_name' | while read -r tag; do
+            gh release download "$tag" --dir "dist/earlier/$tag" --pattern '*.deb' --pattern 'SHA256SUMS*'
+          done
+      - name: npm run release
+        env:
+          SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
+          FINGERPRINT: ${{ vars.SIGNING_FINGERPRINT }}
+        run: |
+          export GNUPGHOME=/tmp/keyring
+          mkdir -m 700 "$GNUPGHOME"
+          gpg --batch --import <<<"${SIGNING_KEY:?the environment release has no secret SIGNING_KEY}"
+          unset SIGNING_KEY
+          shopt -s nullglob
+          earlier=(dist/earlier/*)
+          npm run release -- --key "${FINGERPRINT:?the environment release has no variable SIGNING_FINGERPRINT}" \
+            --image "ghcr.io/${GH_REPO,,}" --output dist/release "${earlier[@]/#/--keep=}"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: files
+          path: |
+            dist/release
+            !dist/release/apt
+          compression-level: 0
+          if-no-files-found: error
+      - uses: actions/upload-pages-artifact@v4
+        with:
+          path: dist/release/apt
+          retention-days: 7
+
+  # The image comes first, because the chart refers to it.
+  image:
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: files
+      - env:
+          TOKEN: ${{ github.token }}
+        run: |
+          docker load --input archipelago-image-*.tar.gz
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          docker push "ghcr.io/${GH_REPO,,}:${GITHUB_REF_NAME#v}"
+
+  files:
+    needs: image
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: files
+      - env:
+          GH_TOKEN: ${{ github.token }}
+        run: |
+          sha256sum --check SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Archipelago ${GITHUB_REF_NAME#v}" \
+            --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
+
+  apt:
+    needs: files
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    permissions:
+      pages: write
+      id-token: write
+    environment:
+      name: github-pages
+      url: ${{ steps.deploy.outputs.page_url }}
+    steps:
+      - id: deploy
+        uses: actions/deploy-pages@v4
