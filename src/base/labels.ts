@@ -32,6 +32,8 @@ export const USERS_LOST_LABEL = 'archipelago/users-lost-since';
 
 /** Marks a replaced volume until it is accepted. The value is the handle of the source of its successor. */
 export const REPLACED_LABEL = 'archipelago/replaced-by';
+/** With the value `true`, marks the clones of a standby's drill. */
+export const DRILL_LABEL = 'standby-drill';
 /** CreateVolume has created the volume with this id, and has not returned it yet. */
 export const UNFINISHED_LABEL = 'kubernetes/unfinished';
 /** The id of the volume that the CSI driver has cloned. */

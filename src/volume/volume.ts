@@ -423,7 +423,7 @@ export class Volume {
       blockSizeBytes,
       allowsExtents: () => supports(context.level(), 'extents'),
       isOnDamageRecord: context.isOnDamageRecord,
-      mergePolicy: createMergePolicy(context, this.records, this.record.id, checkpoint),
+      mergePolicy: createMergePolicy(context, this.records, this.record.id, map.pages, checkpoint),
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,
       blockBudget: context.blockBudget,

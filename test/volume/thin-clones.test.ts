@@ -5,7 +5,16 @@
 import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { submit, write } from '../../chaos/sim/ownership/io.ts';
-import { ArchipelagoError, type Generation, Prng, silentLog, Turns } from '../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  BACKUP_BASE_LABEL,
+  BACKUP_SESSION_LABEL,
+  DRILL_LABEL,
+  type Generation,
+  Prng,
+  silentLog,
+  Turns,
+} from '../../src/base/index.ts';
 import { type ObjectName, openMemoryStore, storeCall } from '../../src/blocker/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { ClosedLogs, GcCycle, MapBuilder, PageCache } from '../../src/mapper/index.ts';
@@ -111,6 +120,14 @@ class Host {
 
   clone(snapshot: string, name: string): void {
     this.harness.do({ type: 'clone', snapshotId: this.record(snapshot).id, name, sizeBytes: null, createdAt: NOON });
+  }
+
+  label(name: string, labels: Record<string, string>): void {
+    this.harness.do({ type: 'label', id: this.record(name).id, labels });
+  }
+
+  root(name: string) {
+    return this.volumes.root(this.record(name).id);
   }
 
   async close(name: string): Promise<void> {
@@ -362,6 +379,43 @@ test.each([
   // Without merges, three objects would stay for one sub-block each, and the clone would take 90.
   expect((await host.usedBytes()) - BLOCKS * BLOCK).toBeLessThanOrEqual(48 * SUB);
   expect(await host.changed('vm')).toEqual([...Array(24).keys()]);
+});
+
+test.each([
+  ['a running backup', { [BACKUP_SESSION_LABEL]: 'a/1' }, 'a write'],
+  ['the last backup', { [`${BACKUP_BASE_LABEL}target`]: 'id' }, 'a write'],
+  ['the last backup', { [`${BACKUP_BASE_LABEL}target`]: 'id' }, 'its removal'],
+])('a volume keeps the root of %s (%j) until %s', async (_, labels, end) => {
+  const host = await Host.withImage();
+  await host.write('source', 0, 2, 40 * SUB);
+  await host.snapshot('source', 'backup');
+  host.label('backup', labels);
+  await host.wait(1);
+  expect(await host.root('source')).toEqual(host.record('backup').root);
+  host.pauses.mockClear();
+  await host.wait(10);
+  expect(host.pauses).not.toHaveBeenCalled();
+  await (end === 'a write' ? host.write('source', BLOCK, 2) : host.remove('backup'));
+  const before = await host.usedBytes();
+  await host.wait(1);
+  expect(await host.usedBytes()).toBeGreaterThanOrEqual(before + (64 - 40) * SUB);
+});
+
+test.each(['a drill', 'a promotion'])('the volume of %s keeps its root until a write', async (kind) => {
+  const host = await Host.withImage();
+  await host.touch('source', 3);
+  await host.snapshot('source', 'replica');
+  host.clone('replica', 'vm');
+  const { root, sizeBytes } = host.record('vm');
+  if (kind === 'a drill') host.label('vm', { [DRILL_LABEL]: 'true' });
+  await host.remove('source', 'image', 'replica');
+  await host.device('vm');
+  const restoredState = { snapshotAt: NOON, root, sizeBytes, isPromoted: true };
+  if (kind === 'a promotion') host.volumes.update({ ...host.record('vm'), restoredState });
+  await host.wait(1);
+  expect(await host.root('vm')).toEqual(root);
+  await host.write('vm', 5 * SUB, 2);
+  expect(await host.growth()).toBe(BLOCKS);
 });
 
 test('removing the snapshots of a reverted volume frees what it had overwritten', async () => {

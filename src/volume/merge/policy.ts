@@ -1,9 +1,12 @@
 /** What the merges of one volume need to know about the cluster, and what they ask of it. */
 import type { VolumeId } from '../../base/index.ts';
+import type { PagedTree } from '../../mapper/index.ts';
+import { logOf } from '../../registry/generations.ts';
 import type { VolumeContext } from '../context.ts';
 import type { MergePolicy } from '../serving/merge.ts';
 import { type MergeSource, withoutSources } from '../serving/merge-candidates.ts';
 import { BaseUsers, type VolumeRecords } from './base-users.ts';
+import { findUnwrittenSince } from './unwritten.ts';
 
 /** Merges leave a tenth of the store free, or this much if that is less. */
 const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
@@ -15,15 +18,30 @@ export function createMergePolicy(
   context: VolumeContext,
   records: VolumeRecords,
   id: VolumeId,
+  pages: PagedTree,
   checkpoint: () => Promise<unknown>,
 ): MergePolicy | null {
   const { mergeRateLimiter: rateLimiter, blockStore, registry } = context;
   if (rateLimiter === null) return null;
   const users = new BaseUsers(context, rateLimiter, records, id);
+  /** While merges are postponed, the log of the record whose root the volume still has. */
+  let postponedFor: VolumeId | null = null;
   return {
     rateLimiter,
-    select: (candidates) => users.findUnshared(withoutSources(candidates, (source) => isDamaged(context, source))),
-    forgetUser: (log) => users.forget(log),
+    async select(candidates) {
+      const selected = await users.findUnshared(withoutSources(candidates, (source) => isDamaged(context, source)));
+      const volume = records.get(id);
+      const since = selected.length > 0 && volume ? findUnwrittenSince(records, volume, pages) : null;
+      if (since === null) return selected;
+      postponedFor = logOf(since);
+      return [];
+    },
+    forgetUser: (log) => users.forget(log) || log === postponedFor,
+    endPostponement() {
+      const wasPostponed = postponedFor !== null;
+      postponedFor = null;
+      return wasPostponed;
+    },
     hasSpaceFor: (bytes) => hasSpaceFor(context, bytes),
     async scarceSpace() {
       const { kind, usedBytes, availableBytes } = await blockStore.status();

@@ -60,6 +60,8 @@ export interface MergePolicy {
   select(candidates: readonly MergeCandidate[]): Promise<readonly MergeCandidate[]>;
   /** Called when the map with this log has ended. Returns true if `select` has rejected a block because of it. */
   forgetUser(log: VolumeId): boolean;
+  /** Called after a guest's change. Returns true if `select` has rejected blocks until then. */
+  endPostponement?(): boolean;
   /** Returns true if the store can spare these bytes until GC has freed the bases. */
   hasSpaceFor(bytes: number): Promise<boolean>;
   /**
@@ -137,6 +139,7 @@ export class Merger {
   blockChanged(index: number): void {
     if (this.changed.size < MAX_PENDING) this.changed.add(index);
     else this.isWholeMapDue = true;
+    if (this.policy.endPostponement?.()) this.isWholeMapDue = true;
     this.start();
   }
 

@@ -6,6 +6,7 @@ import {
   BACKUP_BASE_LABEL,
   backupSnapshotName,
   CLAIM_LABEL,
+  DRILL_LABEL,
   type PageRef,
   REPLACED_LABEL,
   type VolumeId,
@@ -16,7 +17,6 @@ import { digestOfUsers } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { belongsToSite } from '../../../src/services/backups/descriptions.ts';
 import { covers } from '../../../src/services/schedules/selection.ts';
-import { DRILL_LABEL } from '../../../src/services/standby/cleanup/leftovers.ts';
 import { MIB, NOON, RegistryHarness } from '../../registry/harness.ts';
 import { DEFINITION, publicationOf, replicaOf, STANDBY_ID as standbyId } from '../../registry/standby/support.ts';
 

@@ -3,16 +3,14 @@
  *
  * A **witness** is a map whose data is also elsewhere: that of a restore or a clone when it appeared, or that of a last
  * backup. Each is the map of a snapshot, whose blocks no write changes in place. A volume with the root of a witness
- * therefore has its data.
+ * therefore has its data. Merges leave such a root as it is (`volume/merge/unwritten.ts`).
  */
 import type { Leftover } from '../../../api/standby-cleanup.ts';
-import { BACKUP_BASE_LABEL, CLAIM_LABEL, type PageRef, REPLACED_LABEL } from '../../../base/index.ts';
+import { BACKUP_BASE_LABEL, CLAIM_LABEL, DRILL_LABEL, type PageRef, REPLACED_LABEL } from '../../../base/index.ts';
 import { visitInSlices } from '../../../cluster/slices.ts';
 import { currentReplicas, type Registry, replicasOf, type VolumeRecord } from '../../../registry/index.ts';
 import { isInternal, isListed } from '../../volumes/filters.ts';
 import { findReplaced, localSourceOf } from '../replaced-volumes.ts';
-
-export const DRILL_LABEL = 'standby-drill';
 
 export interface Witness {
   readonly root: PageRef | null;
