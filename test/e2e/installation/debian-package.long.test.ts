@@ -49,7 +49,11 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
       expect(JSON.parse(readFileSync(join(home, path, 'package.json'), 'utf8')).version).toMatch(version);
       expect(copyright).toContain(`${path} ${version}`);
     }
-    expect(globSync('**/*.node', { cwd: home })).toHaveLength(4);
+    const addons = globSync('**/*.node', { cwd: home });
+    expect(addons.filter((path) => !path.startsWith('node_modules/')).sort()).toEqual(
+      ['rados', 'reads', 'trim', 'xts'].map((name) => `build/archipelago_${name}.node`),
+    );
+    expect(addons.filter((path) => path.startsWith('node_modules/'))).toEqual([expect.stringContaining('level')]);
     expect(() => loadReadHelper(home)).not.toThrow();
     expect(selectCipher(home).fallbackReason).toBeNull();
   });
