@@ -1,8 +1,9 @@
 /** The cloud on top of the site, and its daily routine. */
 import { FIRST_VOLUME, type Prng } from '../../../src/base/index.ts';
 import type { AtEnd } from '../ending.ts';
+import { PREVIOUS_LEVEL } from '../released.ts';
 import { sleep } from '../wait.ts';
-import { FINISH_DAY, UPGRADE_DAY } from './context.ts';
+import { FINISH_DAY, SWITCH_DAY, UPGRADE_DAY } from './context.ts';
 import type { DailyFaults } from './faults/index.ts';
 import type { Figures } from './figures/index.ts';
 import { Database } from './guests/database.ts';
@@ -10,8 +11,9 @@ import { Fleet, type FleetContext } from './guests/fleet.ts';
 import { runGreedyGuest } from './guests/greedy.ts';
 import type { Phases } from './phases.ts';
 import { Schedules } from './schedules.ts';
-import { configureHosts, upgradeNodes } from './site.ts';
+import { configureHosts, expectLevel, upgradeNodes } from './site.ts';
 import { drillStandby, startStandby } from './standby.ts';
+import { switchAndReturn } from './switch.ts';
 import { GreedyTenant } from './tenants/greedy.ts';
 import { Tenants } from './tenants/index.ts';
 import { awaitTrashExpiry, checkDiskCaches, collectGarbage, scrub } from './upkeep.ts';
@@ -36,8 +38,7 @@ export interface Cloud {
   readonly fleet: Fleet;
   readonly database: Database;
   readonly schedules: Schedules;
-  /** It arrives on `FINISH_DAY`. */
-  greedy?: GreedyTenant;
+  readonly greedy: GreedyTenant;
 }
 
 export async function createCloud(month: CloudContext, prng: Prng, atLoss: AtEnd): Promise<Cloud> {
@@ -45,18 +46,23 @@ export async function createCloud(month: CloudContext, prng: Prng, atLoss: AtEnd
   await phases.require('hosts', () => configureHosts(month));
   await request('removeVolume', { name: FIRST_VOLUME.name, query: { permanent: true } });
   const tenants = await phases.require('tenants', () => Tenants.create(month, prng.fork()));
+  const greedy = await phases.require('greedy tenant', () => GreedyTenant.create(month));
   const fleet = new Fleet(month, prng.fork(), tenants);
   await phases.require('disks', () => fleet.populate());
   const database = await phases.require('database', () => Database.create(month, atLoss));
   const schedules = new Schedules(month, fleet);
   await phases.require('schedules', () => schedules.create());
-  return { tenants, fleet, database, schedules };
+  await phases.require('first backup', () => schedules.backUpDisks());
+  await phases.require('standby', () => startStandby(month));
+  await expectLevel(month, month.cluster.isEncrypted ? PREVIOUS_LEVEL + 1 : PREVIOUS_LEVEL);
+  return { tenants, fleet, database, schedules, greedy };
 }
 
 export async function spendDay(month: CloudContext, cloud: Cloud): Promise<void> {
   const { day, phases, figures } = month;
   if (day === UPGRADE_DAY) await phases.require('upgrade', () => upgrade(month, cloud));
   if (day === FINISH_DAY) await phases.require('finish', () => finishUpgrade(month, cloud));
+  if (day === SWITCH_DAY) await phases.require('SWITCH', () => switchAndReturn(month, cloud));
   await phases.run('morning', () => figures.measure('guests', () => cloud.fleet.use(REQUESTS)));
   await phases.run('undelete', () => cloud.fleet.exchangeTrashed());
   await phases.require('WORKDAY', () => workThroughFault(month, cloud));
@@ -68,24 +74,23 @@ export function underLoad<Result>({ fleet, database }: Cloud, work: () => Promis
   return beside((until) => Promise.all([fleet.keepBusy(until), database.work(Infinity, until)]), work);
 }
 
-function upgrade(month: CloudContext, cloud: Cloud): Promise<void> {
+async function upgrade(month: CloudContext, cloud: Cloud): Promise<void> {
   const { fleet, tenants } = cloud;
-  return underLoad(cloud, () =>
-    upgradeNodes(month, async () => {
+  await underLoad(cloud, () =>
+    upgradeNodes(month.cluster, async () => {
       await Promise.all([fleet.use(1), fleet.migrate()]);
       await tenants.work();
     }),
   );
+  await upgradeNodes(month.standby);
 }
 
 async function finishUpgrade(month: CloudContext, cloud: Cloud): Promise<void> {
-  const { cluster, faults } = month;
+  const { cluster, standby, faults } = month;
   await underLoad(cloud, () => cluster.json('cluster', 'upgrade', '--finish'));
+  await standby.json('cluster', 'upgrade', '--finish');
+  await expectLevel(month, PREVIOUS_LEVEL + 1);
   faults.watchHealth();
-  await cloud.schedules.createSiteSchedule();
-  await cloud.tenants.startSelfService();
-  cloud.greedy = await GreedyTenant.create(month);
-  await startStandby(month);
 }
 
 /** Everything runs at once, so that the fault can hit any of it. */
@@ -108,7 +113,8 @@ async function workThroughFault(month: CloudContext, cloud: Cloud): Promise<void
     guests: () => fleet.useSlowly(REQUESTS, WORKDAY_MS),
     database: () => database.work(DATABASE_BATCHES).then(() => database.maintain()),
     tenants: () => tenants.work(),
-    ...(greedy && { 'greedy tenant': () => greedy.flood(), 'greedy guest': () => runGreedyGuest(month) }),
+    'greedy tenant': () => greedy.flood(),
+    'greedy guest': () => runGreedyGuest(month),
     turnover: () => fleet.replace(),
     migrations: () => fleet.migrate(),
     snapshots: () => schedules.takeSnapshots(repaired),
@@ -125,15 +131,13 @@ async function spendNight(month: CloudContext, { fleet, tenants, schedules, gree
     'disk checks': () => fleet.verify(day < days ? VERIFY_DAYS : 1),
     'snapshot checks': () => schedules.auditSnapshots(),
     'object checks': () => tenants.verify(cluster),
-    ...(greedy && { 'quota checks': () => greedy.audit() }),
+    'quota checks': () => greedy.audit(),
     trash: () => awaitTrashExpiry(month, fleet.trashed?.name),
   });
-  if (day >= FINISH_DAY) await phases.run('site backup', () => figures.measure('backup', () => schedules.backUpSite()));
+  await phases.run('site backup', () => figures.measure('backup', () => schedules.backUpSite()));
   await phases.runTogether({
-    ...(day >= FINISH_DAY && {
-      'backup checks': () => schedules.auditSiteBackups(),
-      drill: () => drillStandby(month, schedules.backedUpStates),
-    }),
+    'backup checks': () => schedules.auditSiteBackups(),
+    drill: () => drillStandby(month, schedules.backedUpStates),
     GC: () => collectGarbage(month, true),
   });
   if (day % VERIFY_DAYS === 0) await phases.run('caches', () => checkDiskCaches(month));

@@ -7,6 +7,8 @@ import type { AtEnd } from '../ending.ts';
 export const UPGRADE_DAY = 3;
 /** The day that begins with `cluster upgrade --finish`. */
 export const FINISH_DAY = 4;
+/** The day that begins with a switch to the standby and back. Its snapshots and backups are complete again by day 15. */
+export const SWITCH_DAY = 5;
 
 /** The size of each node's disk cache. The guests use more, so that the caches evict. */
 export const DISK_CACHE_BYTES = 16 << 20;
@@ -24,13 +26,13 @@ export interface Month {
   readonly cluster: Cluster;
   /** Three OSDs and a manager. */
   readonly ceph: CephCluster;
-  /** The second site. It runs from `FINISH_DAY` on, and follows `diskBackups`. */
+  /** The second site. It follows `diskBackups`. */
   readonly standby: Cluster;
   /** For the files of clients. It outlasts the site. */
   readonly directory: string;
-  /** Covers some disks and the database from the first day on, and runs during each day's fault. */
+  /** Covers some disks and the database, and runs during each day's fault. */
   readonly diskBackups: BackupSchedule;
-  /** Covers the site from `FINISH_DAY` on, is encrypted, and runs each night. */
+  /** Covers the site, is encrypted, and runs each night. */
   readonly siteBackups: BackupSchedule;
   readonly seed: number;
   /** From 1 to `days`; 0 while the site is set up. */

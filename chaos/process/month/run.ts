@@ -36,6 +36,7 @@ export async function runMonth(options: SoakOptions): Promise<SoakResult> {
   const standby = await prepareCluster(options.atEnd);
   // The previous version has no encryption. The upgrade of an encrypted site is therefore only a rolling restart.
   const launcher = standby.isEncrypted ? LAUNCHER : join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
+  standby.launcher = launcher;
   return new MonthRun(options, await startSite(loss.add, launcher), standby, directory).run(loss);
 }
 

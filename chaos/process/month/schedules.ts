@@ -3,6 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { loadConfig } from '../../../src/daemon/config.ts';
+import { nodePaths } from '../../../src/daemon/layout.ts';
 import { expectSame, isExplained, poll, STEADY_NODE } from './commands.ts';
 import { DATABASE } from './guests/database.ts';
 import { type Disk, recordStates, type States } from './guests/disk.ts';
@@ -21,11 +23,11 @@ interface Capture {
 
 export class Schedules {
   readonly keyFile: string;
+  readonly cron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
   /** The states of the busy disks during their last backups. */
   backedUpStates: Capture['states'] = new Map();
   private readonly month: FleetContext;
   private readonly fleet: Fleet;
-  private readonly cron = `0 ${(new Date().getUTCHours() + 12) % 24} * * *`;
   private readonly snapshots: Capture[] = [];
   private readonly lastStarts = new Map<string, string>();
   /** For each volume, the site backups during all of which it has existed. */
@@ -38,19 +40,15 @@ export class Schedules {
   }
 
   async create(): Promise<void> {
-    const { request, plan, diskBackups } = this.month;
+    const { request, plan, diskBackups, siteBackups } = this.month;
     const { cron } = this;
     await request('createSchedule', {
       body: { name: SNAPSHOTS, labels: WITH_SNAPSHOTS, cron, keep: plan.keptSnapshots },
     });
     await request('createSchedule', { body: { ...diskBackups, labels: WITH_BACKUPS, cron, keep: plan.keptBackups } });
-  }
-
-  async createSiteSchedule(): Promise<void> {
-    const { request, plan, siteBackups } = this.month;
     const key = randomBytes(32);
     writeFileSync(this.keyFile, key, { mode: 0o600 });
-    const settings = { cron: this.cron, keep: plan.keptBackups, verifyDays: VERIFY_DAYS };
+    const settings = { cron, keep: plan.keptBackups, verifyDays: VERIFY_DAYS };
     await request('createSchedule', { body: { ...siteBackups, ...settings, all: true, key: key.toString('base64') } });
   }
 
@@ -70,7 +68,10 @@ export class Schedules {
       Promise.all([this.run(diskBackups.name, repaired), repaired]),
     );
     this.backedUpStates = states;
-    const { backups } = await request('listBackups', { query: { target, volume: disk.name } });
+    const { clusterId } = loadConfig(nodePaths(cluster.directory, STEADY_NODE).config);
+    const all = await request('listBackups', { query: { target, volume: disk.name } });
+    // The standby's own backups from the switch stay.
+    const backups = all.backups.filter((backup) => backup.clusterId === clusterId);
     if (backups.length < Math.min(day, plan.keptBackups) || backups.length > plan.keptBackups)
       violation('state', `${disk.name} has ${backups.length} backups`);
     const name = `${disk.name}-restored`;
@@ -107,7 +108,7 @@ export class Schedules {
 
   /** Checks the list of volumes, the retention of snapshots, and the bytes of the oldest and newest ones. */
   async auditSnapshots(): Promise<void> {
-    const { request, cluster, day, violation } = this.month;
+    const { request, violation } = this.month;
     const expected = [DATABASE, ...this.fleet.disks].map(({ name }) => name);
     expectSame(this.month, 'volumes', countEach(await this.listNames('volume')), countEach(expected));
     const deadlineMs = performance.now() + SWEPT_MS;
@@ -116,6 +117,20 @@ export class Schedules {
       (names) => names.length === 0 || performance.now() > deadlineMs,
     );
     if (surplus.length > 0) violation('state', `surplus snapshots among ${surplus.slice(0, 20).join(', ')}`);
+    await this.verifySnapshots();
+    // Scrubs verify only hashed snapshots.
+    if (this.fleet.template !== null) await request('hashSnapshot', { name: this.fleet.template.snapshot });
+  }
+
+  /** After a failback, the earlier snapshots belong to the replaced volumes. Checks them once more, and forgets them. */
+  async retireSnapshots(): Promise<void> {
+    await this.verifySnapshots();
+    this.snapshots.length = 0;
+    this.fleet.template = null;
+  }
+
+  private async verifySnapshots(): Promise<void> {
+    const { cluster, day } = this.month;
     for (const { startedAt, states } of new Set([this.snapshots[0]!, this.snapshots.at(-1)!])) {
       for (const [place, [disk, candidates]] of [...states].entries()) {
         const snapshot = `${disk.name}@${SNAPSHOTS}-${startedAt.replace(/[-:]|\.\d+/g, '')}`;
@@ -126,8 +141,6 @@ export class Schedules {
         if (place === day % states.size) this.fleet.template = { snapshot, content };
       }
     }
-    // Scrubs verify only hashed snapshots.
-    if (this.fleet.template !== null) await request('hashSnapshot', { name: this.fleet.template.snapshot });
   }
 
   private async findSurplusSnapshots(): Promise<string[]> {

@@ -53,15 +53,24 @@ export async function configureHosts(month: Month): Promise<void> {
   await cluster.ready();
 }
 
+/** Both sites must have this feature level, and an encrypted store if the month has asked for one. */
+export async function expectLevel({ cluster, standby, note, violation }: Month, expected: number): Promise<void> {
+  for (const [title, site] of Object.entries({ site: cluster, standby })) {
+    const { level, store } = await site.admin(STEADY_NODE).request('clusterStatus');
+    const state = `the ${title} has feature level ${level}, and its store is ${store.encrypted ? 'encrypted' : 'plain'}`;
+    if (level === expected && Boolean(store.encrypted) === cluster.isEncrypted) note(state);
+    else violation('state', state);
+  }
+}
+
 /** Restarts one node at a time with this version. The fronts keep their version. */
-export async function upgradeNodes(month: Month, afterEach: () => Promise<void>): Promise<void> {
-  const { cluster } = month;
+export async function upgradeNodes(cluster: Cluster, afterEach?: () => Promise<void>): Promise<void> {
   await install(cluster, LAUNCHER);
   for (const node of cluster.names) {
     await cluster.terminate(node);
     await cluster.start(node);
     await cluster.ready();
-    await afterEach();
+    await afterEach?.();
   }
 }
 

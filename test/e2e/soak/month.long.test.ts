@@ -17,12 +17,13 @@ const EXERCISED = [
   ...['prunedSnapshots', 'prunedBackups', 'removedDisks', 'scrubbedBytes', 'restoredTransactions'],
   ...['diskCacheHits', 'refusedKeys', 'restoredFiles', 'greedyUploads', 'greedyRefusals', 'greedyReads'],
   ...['clockJumps', 'drilledDisks', 'promotedDisks', 'promotedTransactions', 'refusedTokens', 'refusedBuckets'],
+  ...['switchedDisks', 'switchedTransactions', 'removedLeftovers'],
 ];
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root', 'nbdfuse', 'nbdcopy', 'faketime', 's3-applications'])(
   'a shortened month',
   () => {
-    it('survives an upgrade, each kind of fault, and the loss of the site', { timeout: 25 * 60_000 }, async () => {
+    it('survives an upgrade, a switch, each fault, and the loss of the site', { timeout: 25 * 60_000 }, async () => {
       const { days, disks } = planFor(MINUTES);
       const counts = await expectCleanSoak(soak.run, MINUTES);
       expect(counts).toMatchObject({ days, faults: days, restoredDisks: disks });

@@ -4,7 +4,7 @@ import { shuffled } from '../../faults.ts';
 import { LAUNCHER } from '../../programs.ts';
 import { sleepUntilAborted } from '../../wait.ts';
 import type { Month } from '../context.ts';
-import { HealthChecker } from './health.ts';
+import { HealthChecker, type Symptoms } from './health.ts';
 import { FAULTS, type FaultKind } from './kinds.ts';
 
 /** The plan repeats, so that the days whose figures are compared have the same faults behind them. */
@@ -55,6 +55,13 @@ export class DailyFaults {
   /** Must follow the day's last runs of the schedules, GC and the scrub. */
   async expectHealthy(): Promise<void> {
     await this.health?.expectHealthy();
+  }
+
+  /** Runs a planned operation, whose findings must clear after it. */
+  async explain(symptoms: Symptoms, work: () => Promise<void>): Promise<void> {
+    this.health?.announce(symptoms);
+    await work();
+    await this.health?.expectCleared(symptoms);
   }
 
   async stop(): Promise<void> {

@@ -7,7 +7,7 @@ import { nodePaths } from '../../../../src/daemon/layout.ts';
 import { table } from '../../../../src/terminal/output.ts';
 import { type ClientOperations, countClientOperations } from '../../../ceph/client-logs.ts';
 import { STEADY_NODE } from '../commands.ts';
-import { FINISH_DAY, type Month } from '../context.ts';
+import type { Month } from '../context.ts';
 import { drawChart } from './chart.ts';
 import { measureDiskCaches, measureNodeFiles, measureRaft, measureStandbyStore, measureTargets } from './files.ts';
 import { measureLiveMemory } from './live-memory.ts';
@@ -72,9 +72,9 @@ export class Figures {
       this.attempt('the store', () => measureStore(this.config, liveBytes)),
       this.attempt('the Raft log', () => measureRaft(nodePaths(cluster.directory, STEADY_NODE))),
       this.attempt('the node directories', () => measureNodeFiles(nodes)),
-      this.attempt('the targets', () => measureTargets(day < FINISH_DAY ? [diskBackups] : [diskBackups, siteBackups])),
-      day >= FINISH_DAY && this.attempt('the disk caches', () => measureDiskCaches(this.month)),
-      day >= FINISH_DAY && this.attempt('the standby', () => this.measureStandby()),
+      this.attempt('the targets', () => measureTargets([diskBackups, siteBackups])),
+      this.attempt('the disk caches', () => measureDiskCaches(this.month)),
+      this.attempt('the standby', () => this.measureStandby()),
     ]);
     Object.assign(today.figures, ...measured);
     today.context['load'] = { liveBytes };
@@ -99,7 +99,7 @@ export class Figures {
   /** A shortened month does not reach its retention, and shows only that the measurements work. */
   private findUnknown(): string[] {
     const { day, figures } = this.records.at(-1)!;
-    const unknown = day < FINISH_DAY ? [] : FIGURE_NAMES.filter((name) => Number.isNaN(totalOf(figures[name])));
+    const unknown = FIGURE_NAMES.filter((name) => Number.isNaN(totalOf(figures[name])));
     return unknown.map((name) => `${FIGURES[name].title}: unknown on day ${day}`);
   }
 

@@ -31,12 +31,16 @@ export class Database {
   readonly transactions = { acknowledged: 0, started: 0 };
   /** In its file system, as of the last `maintain`. */
   usedBytes = 0;
+  readonly drive: Drive;
   private readonly month: FleetContext;
-  private readonly server: Postgres;
+  private readonly relayUri: string;
+  private readonly shutdown = new Ending();
+  private server!: Postgres;
 
-  private constructor(month: FleetContext, server: Postgres) {
+  private constructor(month: FleetContext, drive: Drive, relayUri: string) {
     this.month = month;
-    this.server = server;
+    this.drive = drive;
+    this.relayUri = relayUri;
   }
 
   static async create(month: FleetContext, atEnd: AtEnd): Promise<Database> {
@@ -47,11 +51,28 @@ export class Database {
     await initializeDatabase(image, shutdown.add).finally(() => shutdown.run());
     await request('createVolume', { body: { name, size, labels: { ...WITH_SNAPSHOTS, ...WITH_BACKUPS } } });
     await run('nbdcopy', ['--destination-is-zero', '--flush', image, cluster.uri(name, STEADY_NODE)]);
-    const uri = await startRelay(new Drive(month, name, STEADY_NODE), size, join(directory, 'relay.sock'), atEnd);
-    const server = new Postgres(atEnd);
-    await server.mountExport(uri);
-    await server.start();
-    return new Database(month, server);
+    const drive = new Drive(month, name, STEADY_NODE);
+    const database = new Database(month, drive, await startRelay(drive, size, join(directory, 'relay.sock'), atEnd));
+    atEnd(() => database.shutdown.run());
+    await database.start();
+    return database;
+  }
+
+  async start(): Promise<void> {
+    this.server = new Postgres(this.shutdown.add);
+    await this.server.mountExport(this.relayUri);
+    await this.server.start();
+  }
+
+  /** Shuts the guest down. */
+  async stop(): Promise<void> {
+    await this.shutdown.run();
+    await this.drive.detach();
+  }
+
+  /** No work may be in flight. Returns the number of transactions. */
+  verify(): Promise<number> {
+    return verifyDatabase(this.server, this.transactions);
   }
 
   /** Runs this many batches of transactions, unless `until` aborts first. */

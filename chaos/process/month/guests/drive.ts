@@ -21,6 +21,7 @@ export interface DriveContext extends Pick<Month, 'signal' | 'count' | 'violatio
 export class Drive {
   readonly history = new History();
   readonly name: string;
+  site: DriveContext['cluster'];
   node: string;
   private readonly context: DriveContext;
   private connection: Promise<NbdClient> | null = null;
@@ -30,19 +31,20 @@ export class Drive {
   constructor(context: DriveContext, name: string, node: string) {
     this.context = context;
     this.name = name;
+    this.site = context.cluster;
     this.node = node;
   }
 
   /** Repeats a request until it succeeds, also after a violation, so that the model stays exact. */
   async perform<Value>(description: string, request: (client: NbdClient) => Promise<Value>): Promise<Value> {
-    const { cluster, signal, count, violation } = this.context;
+    const { signal, count, violation } = this.context;
     for (let isReported = false; ; await sleep(RETRY_MS)) {
       signal.throwIfAborted();
       const startedMs = performance.now();
       const subject = `${description} of ${this.name} at ${this.node}`;
       const describe = (outcome: string) => `${subject}, ${Math.round(performance.now() - startedMs)} ms: ${outcome}`;
       if (this.connection === null) this.aliveMs = startedMs;
-      this.connection ??= NbdClient.connect(cluster.uri(this.name, this.node), { signal });
+      this.connection ??= NbdClient.connect(this.site.uri(this.name, this.node), { signal });
       const { connection } = this;
       let client: NbdClient | undefined;
       try {

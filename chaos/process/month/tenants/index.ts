@@ -15,7 +15,7 @@ interface Tenant {
   readonly folder: Folder;
   reader: User;
   outsider: User;
-  selfService?: SelfService;
+  readonly selfService: SelfService;
 }
 
 interface Image {
@@ -25,7 +25,7 @@ interface Image {
   readonly stamp: number;
 }
 
-const containerOf = ({ owner }: Tenant) => `${owner.account}-files`;
+const containerOf = ({ owner }: Pick<Tenant, 'owner'>) => `${owner.account}-files`;
 const pathOf = (tenant: Tenant, name = '') => `/${tenant.owner.account}/${containerOf(tenant)}/${name}`;
 const isShared = (name: string) => name.startsWith(`${SHARED}/`);
 
@@ -41,12 +41,15 @@ export class Tenants {
 
   static async create(month: TenantContext, prng: Prng): Promise<Tenants> {
     const users = await Promise.all(ACCOUNTS.map((account) => createUser(month.cluster, account)));
-    const members = users.map((owner, place) => ({
-      owner,
-      folder: new Folder(join(month.directory, 'tenants', owner.account), prng.fork(), () => month.count('stamps')),
-      reader: users.at(place - 1)!,
-      outsider: users.at(place - 2)!,
-    }));
+    const members: Tenant[] = [];
+    for (const [place, owner] of users.entries())
+      members.push({
+        owner,
+        folder: new Folder(join(month.directory, 'tenants', owner.account), prng.fork(), () => month.count('stamps')),
+        reader: users.at(place - 1)!,
+        outsider: users.at(place - 2)!,
+        selfService: await SelfService.start(month, owner, containerOf({ owner })),
+      });
     const tenants = new Tenants(month, members);
     for (const tenant of members) {
       await tenants.upload(tenant);
@@ -66,19 +69,14 @@ export class Tenants {
     return [...this.published.values()].flat();
   }
 
-  async startSelfService(): Promise<void> {
-    for (const tenant of this.tenants)
-      tenant.selfService = await SelfService.start(this.month, tenant.owner, containerOf(tenant));
-  }
-
   /** All tenants upload their changes. One also rotates its key, and moves its share to a reader that downloads it. */
   async work(): Promise<void> {
     const { tenants, month } = this;
     const tenant = tenants[month.day % tenants.length]!;
-    await tenant.selfService?.rotateKey();
+    await tenant.selfService.rotateKey();
     for (const each of tenants) {
       const removed = each.folder.change();
-      await each.selfService?.recycle(removed);
+      await each.selfService.recycle(removed);
       await this.upload(each);
     }
     await this.share(tenant, '--revoke');
@@ -96,19 +94,12 @@ export class Tenants {
   }
 
   async restoreTrash(cluster: Cluster): Promise<void> {
-    for (const { selfService } of this.tenants) await selfService?.restoreTrash(gatewayOrigins(cluster)[0]!);
+    for (const { selfService } of this.tenants) await selfService.restoreTrash(gatewayOrigins(cluster)[0]!);
   }
 
   private async upload(tenant: Tenant): Promise<void> {
     const { owner, folder } = tenant;
-    await runAs(
-      tenant.selfService?.laptop ?? owner,
-      this.month,
-      'sync',
-      folder.path,
-      `object:${pathOf(tenant)}`,
-      '--delete',
-    );
+    await runAs(tenant.selfService.laptop, this.month, 'sync', folder.path, `object:${pathOf(tenant)}`, '--delete');
     this.month.count('syncs');
     const { account } = owner;
     const images = folder.images.slice(1).map(({ name, stamp }) => ({ account, file: pathOf(tenant, name), stamp }));
@@ -151,7 +142,7 @@ export class Tenants {
         );
       }
     }
-    await tenant.selfService?.verify(origin);
+    await tenant.selfService.verify(origin);
   }
 
   private compareNames(place: string, actual: string[], expected: string[]): void {

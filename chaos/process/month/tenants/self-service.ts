@@ -38,9 +38,9 @@ export class SelfService {
 
   static async start(month: TenantContext, owner: User, container: string): Promise<SelfService> {
     await actAs(owner, month, async (session) => {
+      for (const bucket of [container, otherBucketOf(owner)])
+        expectStatus(bucket, await session.send({ method: 'PUT', resource: [owner.account, bucket] }), 201, 202);
       await trashOf(session, container).setRetention(RETENTION_SECONDS, true);
-      const resource = [owner.account, otherBucketOf(owner)];
-      expectStatus('a second bucket', await session.send({ method: 'PUT', resource }), 201, 202);
     });
     const service = new SelfService(month, owner, container);
     await service.rotateKey();
