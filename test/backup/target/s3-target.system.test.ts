@@ -202,6 +202,7 @@ it('takes a download cap neither for a full bucket nor for a lost file', async (
 
 it.each([
   ['no-space', 500, 'InternalError', { deletes: true, untilMs: Infinity }],
+  ['no-space', 500, 'InternalError', { deletes: true, untilMs: Infinity, retryMs: 10_000 }],
   ['no-space', 403, 'AccessDenied', { deletes: true, untilMs: Infinity }],
   ['unavailable', 500, 'InternalError', { deletes: false, untilMs: Infinity }],
   ['forbidden', 403, 'AccessDenied', { deletes: false, untilMs: Infinity }],
@@ -213,7 +214,7 @@ it.each([
     if (clock.nowMs() > state.untilMs || (method === 'DELETE' && state.deletes)) response.end();
     else refuse(status, name)(response);
   };
-  expect(await against(server, write, { clock }).catch((error) => error.code)).toBe(code);
+  expect(await against(server, write, { clock, retryMs: state.retryMs }).catch((error) => error.code)).toBe(code);
 });
 
 it.each([

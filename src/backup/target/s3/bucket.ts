@@ -72,7 +72,7 @@ export class Bucket {
     this.s3 = createClient(settings, connections, this.renewal);
     this.connections = connections;
     this.directReads = new DirectReads(this.s3, connections, options.clock);
-    this.seaweedFsQuota = new SeaweedFsQuota(options.clock, () =>
+    this.seaweedFsQuota = new SeaweedFsQuota(options, () =>
       this.s3.deleteObject(this.addressOf(`${INCOMPLETE}/${randomId()}`)),
     );
     this.options = options;

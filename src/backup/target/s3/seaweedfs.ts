@@ -4,6 +4,7 @@
  * distinguishes that state from an outage, and from a key without write access.
  */
 import type { Clock } from '../../../base/index.ts';
+import type { RetryOptions } from '../retries.ts';
 import type { SdkError } from './bucket.ts';
 
 /** A restarting volume server causes `InternalError` too. */
@@ -11,12 +12,15 @@ const PERSISTENT_MS = 30_000;
 
 export class SeaweedFsQuota {
   private readonly clock: Clock;
+  private readonly persistentMs: number;
   private readonly deleteMissingFile: () => Promise<unknown>;
   /** The internal errors since the last upload of data. */
   private failures: { readonly firstMs: number; readonly lastMs: number } | null = null;
 
-  constructor(clock: Clock, deleteMissingFile: () => Promise<unknown>) {
+  constructor({ clock, retryMs = Number.POSITIVE_INFINITY }: RetryOptions, deleteMissingFile: () => Promise<unknown>) {
     this.clock = clock;
+    // The check of a target gives up sooner than a backup, and must have the result before that.
+    this.persistentMs = Math.min(PERSISTENT_MS, retryMs / 2);
     this.deleteMissingFile = deleteMissingFile;
   }
 
@@ -39,6 +43,6 @@ export class SeaweedFsQuota {
     const lastMs = this.clock.nowMs();
     const firstMs = failures !== null && lastMs - failures.lastMs < PERSISTENT_MS ? failures.firstMs : lastMs;
     this.failures = { firstMs, lastMs };
-    return lastMs - firstMs >= PERSISTENT_MS;
+    return lastMs - firstMs >= this.persistentMs;
   }
 }
