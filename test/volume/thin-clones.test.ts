@@ -19,7 +19,7 @@ import { type ObjectName, openMemoryStore, storeCall } from '../../src/blocker/i
 import { systemClock } from '../../src/daemon/clock.ts';
 import { ClosedLogs, GcCycle, MapBuilder, PageCache } from '../../src/mapper/index.ts';
 import { type Command, LATEST_LEVEL, type VolumeRecord } from '../../src/registry/index.ts';
-import { IO_READ, IO_ZERO } from '../../src/volume/device.ts';
+import { IO_READ, IO_WRITE, IO_ZERO } from '../../src/volume/device.ts';
 import { ClockedMergeRateLimiter, type Device, Volumes } from '../../src/volume/index.ts';
 import { Lease } from '../../src/volume/lease.ts';
 import { withoutZeros } from '../../src/volume/serving/own-object.ts';
@@ -401,7 +401,11 @@ test.each([
   expect(await host.usedBytes()).toBeGreaterThanOrEqual(before + (64 - 40) * SUB);
 });
 
-test.each(['a drill', 'a promotion'])('the volume of %s keeps its root until a write', async (kind) => {
+test.each([
+  ['a drill', IO_WRITE, SUB, BLOCKS],
+  ['a promotion', IO_WRITE, BLOCK, BLOCKS - 1],
+  ['a promotion', IO_ZERO, BLOCK, BLOCKS - 1],
+])('the volume of %s keeps its root until a request of kind %i with %i bytes', async (kind, io, length, merged) => {
   const host = await Host.withImage();
   await host.touch('source', 3);
   await host.snapshot('source', 'replica');
@@ -414,8 +418,8 @@ test.each(['a drill', 'a promotion'])('the volume of %s keeps its root until a w
   if (kind === 'a promotion') host.volumes.update({ ...host.record('vm'), restoredState });
   await host.wait(1);
   expect(await host.root('vm')).toEqual(root);
-  await host.write('vm', 5 * SUB, 2);
-  expect(await host.growth()).toBe(BLOCKS);
+  await submit(await host.device('vm'), io, 0, new Uint8Array(length).fill(2));
+  expect(await host.growth()).toBe(merged);
 });
 
 test('removing the snapshots of a reverted volume frees what it had overwritten', async () => {

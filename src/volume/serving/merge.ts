@@ -135,11 +135,12 @@ export class Merger {
     return merger.mergedBlocks;
   }
 
-  /** Called after each change that leaves a block partial. */
-  blockChanged(index: number): void {
+  /** Called after each change of a block's entry, except that of a merge. */
+  blockChanged({ index, partial }: Block): void {
+    if (this.policy.endPostponement?.()) this.examineWholeMap();
+    if (partial === null) return;
     if (this.changed.size < MAX_PENDING) this.changed.add(index);
     else this.isWholeMapDue = true;
-    if (this.policy.endPostponement?.()) this.isWholeMapDue = true;
     this.start();
   }
 

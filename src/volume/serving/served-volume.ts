@@ -467,7 +467,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   }
 
   blockChanged(block: Block): void {
-    if (block.partial !== null) this.merger?.blockChanged(block.index);
+    this.merger?.blockChanged(block);
   }
 
   /** Number of partial blocks that were merged here. */
