@@ -18,6 +18,7 @@ const program = new Command('npm run release --')
   .requiredOption('--key <id>', 'the signing key in your GnuPG keyring, by fingerprint or address')
   .option('--image <repository>', 'where the image will be pushed; the chart then pulls it from there')
   .option('--keep <directory...>', 'other releases, whose Debian packages stay in the APT repository')
+  .option('--earlier-key <fingerprint...>', 'previous signing keys, which may have signed the releases of --keep')
   .option('--output <directory>', 'a new directory (default: dist/archipelago-VERSION)')
   .option('--base <image>', 'a local Debian 12 image to build on (default: pulls that of debian/Dockerfile)')
   .addOption(

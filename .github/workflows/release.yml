@@ -32,7 +32,7 @@ jobs:
       - name: .ci/run
         uses: ./.github/actions/ci
 
-  # Only this job has the signing key, and it cannot publish.
+  # Only this job has the signing key. It therefore names the action of a third party by its commit.
   build:
     needs: test
     runs-on: ubuntu-24.04
@@ -43,7 +43,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -61,13 +61,15 @@ jobs:
         env:
           GH_TOKEN: ${{ github.token }}
         run: |
-          gh api "repos/$GH_REPO/releases" --jq 'map(select(.draft | not))[:10][].tag_name' | while read -r tag; do
+          signed='map(select((.draft | not) and any(.assets[]; .name == "SHA256SUMS.asc")))'
+          gh api "repos/$GH_REPO/releases" --jq "${signed}[:10][].tag_name" | while read -r tag; do
             gh release download "$tag" --dir "dist/earlier/$tag" --pattern '*.deb' --pattern 'SHA256SUMS*'
           done
       - name: npm run release
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
           FINGERPRINT: ${{ vars.SIGNING_FINGERPRINT }}
+          EARLIER_FINGERPRINTS: ${{ vars.EARLIER_FINGERPRINTS }}
         run: |
           export GNUPGHOME=/tmp/keyring
           mkdir -m 700 "$GNUPGHOME"
@@ -75,8 +77,10 @@ jobs:
           unset SIGNING_KEY
           shopt -s nullglob
           earlier=(dist/earlier/*)
+          read -ra keys <<<"$EARLIER_FINGERPRINTS"
           npm run release -- --key "${FINGERPRINT:?the environment release has no variable SIGNING_FINGERPRINT}" \
-            --image "ghcr.io/${GH_REPO,,}" --output dist/release "${earlier[@]/#/--keep=}"
+            --image "ghcr.io/${GH_REPO,,}" --output dist/release "${earlier[@]/#/--keep=}" \
+            "${keys[@]/#/--earlier-key=}"
       - uses: actions/upload-artifact@v4
         with:
           name: files
@@ -122,8 +126,13 @@ jobs:
           GH_TOKEN: ${{ github.token }}
         run: |
           sha256sum --check SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Archipelago ${GITHUB_REF_NAME#v}" \
-            --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
+          # The page exists already if the tag was created with it. Files that it has are not replaced.
+          if gh release view "$GITHUB_REF_NAME" >/dev/null; then
+            gh release upload "$GITHUB_REF_NAME" ./*
+          else
+            gh release create "$GITHUB_REF_NAME" ./* --verify-tag --title "Archipelago ${GITHUB_REF_NAME#v}" \
+              --notes "See the [changelog]($GITHUB_SERVER_URL/$GH_REPO/blob/$GITHUB_REF_NAME/CHANGELOG.md)."
+          fi
 
   apt:
     needs: files

@@ -13,7 +13,8 @@ export function writeAptRepository({ directory, fingerprint, keptPackages }: Bui
   const own = globSync(['*.deb', KEY_FILE], { cwd: directory }).map((name) => join(directory, name));
   for (const path of [...keptPackages, ...own]) copyFileSync(path, join(repository, basename(path)));
   const index = (...args: string[]) => run(repository, 'apt-ftparchive', '--no-md5', '--no-sha1', ...args, '.');
-  writeFileSync(join(repository, 'Packages'), index('packages'));
+  // S3 and some other servers refuse a path with `./`.
+  writeFileSync(join(repository, 'Packages'), index('packages').replace(/^Filename: \.\//gm, 'Filename: '));
   // Without `Valid-Until`, because only the next release signs the repository again.
   const fields = FIELDS.map((field) => `--option=APT::FTPArchive::Release::${field}`);
   writeFileSync(join(repository, 'Release'), index(...fields, 'release'));

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { run } from '../package/tools.ts';
-import { exportPublicKey, sign } from './signing.ts';
+import { exportPublicKey, sign, verify } from './signing.ts';
 
 const CHECKSUMS = 'SHA256SUMS';
 const SIGNATURE = `${CHECKSUMS}.asc`;
@@ -14,13 +14,13 @@ export function writeChecksums({ directory, fingerprint }: { directory: string; 
 }
 
 /**
- * Returns the paths of a release's Debian packages. The new repository signs them again, so a key of the keyring must
+ * Returns the paths of a release's Debian packages. The new repository signs them again, so one of these keys must
  * have signed them before.
  */
-export function verifiedPackages(release: string): string[] {
+export function verifiedPackages(release: string, fingerprints: readonly string[]): string[] {
   try {
     const lines = readFileSync(join(release, CHECKSUMS), 'utf8').match(/^\w{64} {2}[^/\n]+\.deb$/gm) ?? [];
-    run(release, 'gpg', '--batch', '--no-auto-key-retrieve', '--verify', SIGNATURE, CHECKSUMS);
+    verify(release, SIGNATURE, CHECKSUMS, fingerprints);
     if (lines.length === 0) throw new Error(`${CHECKSUMS} lists no Debian package`);
     return lines.map((line) => {
       const name = line.slice(66);

@@ -13,6 +13,7 @@ export interface Options {
   readonly key: string;
   readonly image?: string;
   readonly keep?: readonly string[];
+  readonly earlierKey?: readonly string[];
   readonly output?: string;
   readonly base?: string;
   readonly compression: string;
@@ -74,7 +75,8 @@ export function planRelease(root: string, options: Options): Plan {
   if (lstatSync(output, { throwIfNoEntry: false })) problems.push(`${output} exists: remove it, or use --output`);
   attempt(() => lockedDependencies(root));
   const fingerprint = attempt(() => findSigningKey(options.key));
-  const keptPackages = (options.keep ?? []).flatMap((release) => attempt(() => verifiedPackages(release)) ?? []);
+  const trusted = [...(fingerprint ? [fingerprint] : []), ...(options.earlierKey ?? [])];
+  const keptPackages = (options.keep ?? []).flatMap((each) => attempt(() => verifiedPackages(each, trusted)) ?? []);
   const names = keptPackages.map((path) => basename(path));
   for (const [index, name] of names.entries()) {
     if (name.includes(`_${version}_`)) problems.push(`--keep has ${name}: a published version must not change`);

@@ -33,6 +33,8 @@ const commandsOf = (page: string, section: string) => blocksOf(page, 'sh', secti
 const INSTALL = commandsOf(INSTALLING, 'Installing from a release').replaceAll('REPOSITORY_URL', URL);
 const UPGRADE = commandsOf(UPGRADING, 'Upgrading from a repository');
 
+const RESIGN = `gpg --local-user stranger --clearsign <dist/archipelago-${NEXT_VERSION}/apt/Release`;
+
 const installedVersion = (host: Host) => host.run('archipelago --version');
 const clusterStatus = async (host: Host) => JSON.parse(await host.run('archipelago cluster status --json'));
 
@@ -176,8 +178,10 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'fio', 'qemu-io'
 
       // apt must fetch this dependency itself.
       await host.run('apt-get --yes remove librados2');
-      expect(await host.run(`exec 2>&1\n${INSTALL}`)).not.toMatch(/^[WE]: /m);
+      await host.run('rm /etc/apt/keyrings/archipelago.asc');
+      expect(await host.run(`exec 2>&1; umask 027\n${INSTALL}`)).not.toMatch(/^[WE]: /m);
       expect(await installedVersion(host)).toBe(VERSION);
+      expect(await host.run('journalctl --grep "GET /" --output cat'), 'S3 refuses such a path').not.toContain('/./');
       await host.run(`grep -E '^(.global.|fsid|mon.host)' /ceph/ceph.conf >/etc/ceph/ceph.conf
         install -m 640 -g archipelago /ceph/keyring /etc/ceph/ceph.client.archipelago.keyring
         archipelago cluster init --listen 10.0.0.1 --store rados --ceph-user client.archipelago --ceph-namespace ${NAMESPACE_PREFIX}1
@@ -233,9 +237,12 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'fio', 'qemu-io'
     expect(status, stderr).toBe(0);
     const host = await addHost(await Hosts.create(atTestEnd, 'debian-12'));
     await host.run(`rm /var/site/*; cp /mnt/dist/archipelago-${NEXT_VERSION}/apt/* /var/site`);
+    expect(await host.try(INSTALL.replace(/version [\d.]+/, 'version 0.1.')), 'a pin without a match').toMatchObject({
+      stderr: expect.stringContaining('no installation candidate'),
+    });
     for (const [commands, version] of [
       [`${INSTALL}apt-get --yes upgrade`, VERSION],
-      [UPGRADE.replace(/version [\d.]+/, 'version 99.0.'), NEXT_VERSION],
+      [UPGRADE.replace(/version \d[\d.]+/, 'version 99.0.'), NEXT_VERSION],
       [`apt-get install --yes --allow-downgrades archipelago=${VERSION}`, VERSION],
       ['apt-mark hold archipelago; apt-get --yes upgrade', VERSION],
       ['apt-mark unhold archipelago; apt-get --yes upgrade', NEXT_VERSION],
@@ -243,5 +250,7 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'fio', 'qemu-io'
       await host.run(commands);
       expect(await installedVersion(host), commands).toBe(version);
     }
+    await host.run(`cd /var/site; echo '${await maintainer.run(RESIGN)}' >InRelease`);
+    expect(await host.try(UPGRADE), 'after a change of the key').toMatchObject({ status: 100 });
   });
 });

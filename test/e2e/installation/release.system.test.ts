@@ -64,13 +64,20 @@ requireTools(RELEASE_TOOLS)('npm run release', () => {
     expect(await refusal([])).toContain('a release needs the form 1.2.3');
   });
 
-  it('refuses a key that is missing, ambiguous or expired', async () => {
+  it('refuses a key that is missing, ambiguous or expired, or that hosts would refuse', async () => {
     await maintainer.createKey('twin-a');
     await maintainer.createKey('twin-b');
     const expired = await maintainer.createKey('expired', '--faked-system-time=20200101T000000', '1d');
     expect(await refusal(['--key=nobody'])).toContain("GnuPG has no private key 'nobody'");
     expect(await refusal(['--key=twin'])).toContain("'twin' matches 2 keys");
     expect(await refusal(['--key=expired'])).toContain(`the key ${expired} cannot sign`);
+    await maintainer.createKey('soon', '', '89d');
+    await maintainer.run(
+      "gpg --batch --passphrase '' --cert-digest-algo SHA1 --quick-generate-key weak rsa2048 sign 0",
+    );
+    expect(await refusal(['--key=soon'])).toContain('expires within 90 days');
+    expect(await refusal(['--key=weak'])).toContain('has a SHA-1 self-signature');
+    expect(await refusal([`--key=${expired}!`])).toContain('selects a subkey');
   });
 
   it('refuses missing tools, and images that it cannot use or would replace', async () => {
@@ -80,7 +87,9 @@ requireTools(RELEASE_TOOLS)('npm run release', () => {
     expect(await refusal(['--image=Name:1', `--base=${image}:0`])).toMatch(/invalid --image.*\n.*Docker has no image/);
   });
 
-  it('signs no earlier package again that was changed, or that no known key has signed', async () => {
+  it('signs no earlier package again that was changed, or that no trusted key has signed', async () => {
+    const [previous, leaked] = [await maintainer.createKey('previous'), await maintainer.createKey('leaked')];
+    const other = await maintainer.createKey('other');
     await maintainer.createKey('stranger');
     await maintainer.run(`
       publish() { # DIRECTORY VERSION KEY
@@ -90,14 +99,19 @@ requireTools(RELEASE_TOOLS)('npm run release', () => {
       publish good 1.2.0 releases; publish same 1.2.3 releases
       publish changed 1.2.1 releases; echo >>dist/changed/archipelago_1.2.1_all.deb
       publish summed 1.2.1 releases; (cd dist/summed; echo >>archipelago_1.2.1_all.deb; sha256sum *.deb >SHA256SUMS)
-      publish foreign 1.2.2 stranger
+      publish foreign 1.2.2 stranger; publish other 1.1.2 other
+      publish previous 1.1.0 previous; publish leaked 1.1.1 leaked
+      sed 's/^:-/-/' "$GNUPGHOME/openpgp-revocs.d/${leaked}.rev" | gpg --batch --import
       gpg --batch --yes --delete-secret-and-public-key $(gpg --with-colons --list-keys stranger | grep ^fpr | cut -d: -f10)`);
-    const releases = ['good', 'changed', 'summed', 'foreign', 'missing', 'same', 'good'];
-    const problems = (await refusal(['--keep', ...releases.map((name) => `dist/${name}`)])).split('\n- ').slice(1);
+    const releases = ['good', 'changed', 'summed', 'foreign', 'other', 'previous', 'leaked', 'missing', 'same', 'good'];
+    const args = ['--earlier-key', previous, leaked, '--keep', ...releases.map((name) => `dist/${name}`)];
+    const problems = (await refusal(args)).split('\n- ').slice(1);
     expect(problems).toEqual([
       expect.stringContaining('dist/changed: archipelago_1.2.1_all.deb does not match its checksum'),
       expect.stringMatching(/dist\/summed: .*BAD signature/s),
       expect.stringMatching(/dist\/foreign: .*No public key/s),
+      expect.stringMatching(`dist/other: .*add --earlier-key ${other}`),
+      expect.stringMatching(/dist\/leaked: .*is revoked/),
       expect.stringMatching(/dist\/missing: .*SHA256SUMS/),
       expect.stringContaining('a published version must not change'),
       expect.stringContaining('archipelago_1.2.0_all.deb twice'),
