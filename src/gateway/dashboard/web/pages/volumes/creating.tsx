@@ -5,6 +5,7 @@ import { formatBytes, formatDateTime } from '../../../../web/format.ts';
 import { navigate, path } from '../../../../web/router.ts';
 import { labelChanges } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
+import { hasRole } from '../../session.ts';
 import {
   Checkbox,
   Field,
@@ -85,6 +86,9 @@ export function cloneSnapshot(snapshot: Target): void {
     </FormDialog>,
   );
 }
+
+/** An operator's token can clone only from buckets that an admin has listed, and cannot browse them. */
+export const canCloneImages = () => hasRole('admin');
 
 export function cloneImage(image = ''): void {
   const submit = ({ file = '', name = '', size, account, raw }: FormValues) => {

@@ -4,9 +4,8 @@ import type { ComponentChildren } from 'preact';
 import type { FamilyMember, FamilyView } from '../../../../../api/admin.ts';
 import { formatBytes, formatCount, plural } from '../../../../web/format.ts';
 import { type Resource, useResource } from '../../resource.ts';
-import { can } from '../../session.ts';
 import { Badge, Button, Card, Icon, Loaded, Name, Page, Time } from '../../ui.ts';
-import { cloneImage } from './creating.tsx';
+import { canCloneImages, cloneImage } from './creating.tsx';
 import { changesFamily, VOLUMES_PARENT, VolumeGone } from './detail.tsx';
 import { familyLink, fetchFamily, imageLink, isNotFound, listLink, volumeLink } from './target.ts';
 
@@ -24,7 +23,7 @@ export function FamilyPage({ id }: { id: string }) {
   const size = total === undefined ? null : plural(total, 'volume or snapshot', 'volumes and snapshots');
   const description =
     size && `${size}${shown < total! ? `, of which the nearest ${formatCount(shown)} are shown` : ''}.`;
-  const clone = image && can('cloneFile') && (
+  const clone = image && canCloneImages() && (
     <Button icon="image" onClick={() => cloneImage(image)}>
       Clone image
     </Button>

@@ -10,7 +10,7 @@ import { Button, Card, Empty, Loaded, Notice, Page, type Sorting, Table } from '
 import { labelAll, migrateAll, removeAll, snapshotAll } from './bulk.tsx';
 import { editLabels, migrateVolume } from './changing.tsx';
 import { columnsOf } from './columns.tsx';
-import { cloneImage, cloneSnapshot, createVolume, takeSnapshot } from './creating.tsx';
+import { canCloneImages, cloneImage, cloneSnapshot, createVolume, takeSnapshot } from './creating.tsx';
 import { removeVolume } from './destroying.tsx';
 import { clearFilters, currentFilters, FilterBar, type Filters, isFiltered, showKind } from './filters.tsx';
 import {
@@ -69,7 +69,7 @@ export function VolumesPage() {
   const hasFailed = listing.data === undefined && listing.error !== null;
   const actions = (
     <>
-      {can('cloneFile') && (
+      {canCloneImages() && (
         <Button icon="image" onClick={() => cloneImage()}>
           Clone image
         </Button>
