@@ -22,7 +22,9 @@ export function fuzzSuperblock(mutator: Mutator): void {
   const found = decodeSuperblock(text, 'store', 'the superblock', mutator.pick([CLUSTER_ID, null]));
   assert(found.incarnation >= 0, 'a recovery counts on from the incarnation');
   assert.equal(found.keyId === undefined, JSON.parse(text.toString()).version !== 3, 'version 3 means encrypted');
-  assert.deepEqual(decodeSuperblock(encodeSuperblock('store', found), 'store', 'the superblock', null), found);
+  const reread = decodeSuperblock(encodeSuperblock('store', found), 'store', 'the superblock', null);
+  // JSON has -0, which equals 0.
+  assert.equal(JSON.stringify(reread), JSON.stringify(found));
 }
 
 const USER_KEY = Buffer.from('the key of a user');

@@ -114,7 +114,10 @@ async function followFullBucket(service: S3Service, target: string, schedule: st
   const { request } = standby.admin('n1');
   const { warnings } = await request('followStandby', { body: { target, schedule } });
   expect(warnings).toContainEqual(expect.stringContaining('is full'));
-  expect((await request('syncStandby')).volumes).toContainEqual(expect.objectContaining({ name: 'disk' }));
+  // A sync ends early while the follower waits, which it does until it has recognized a full SeaweedFS.
+  await eventually('the standby has the disk', async () =>
+    (await request('syncStandby')).volumes.some(({ name }) => name === 'disk'),
+  );
   await request('stopStandby', { query: { removeReplicas: true } });
 }
 
