@@ -16,7 +16,7 @@ ln -s usr/bin usr/lib usr/lib64 "$root"
 # A program goes to the same place as here, with the libraries that it is linked to.
 node=$(node_modules/.bin/node --print process.execPath)
 cp "$node" "$root/usr/bin/node"
-programs=(/bin/sh /usr/bin/{env,id,chown,mkdir,stat})
+programs=(/bin/sh /usr/bin/{env,id,chown,mkdir,setsid,stat,sync})
 cp --dereference "${programs[@]}" "$root/usr/bin"
 ldd "$node" "${programs[@]}" | grep --only-matching '/lib[^ ]*' | sort --unique | xargs cp --dereference --parents --target-directory="$root"
 
