@@ -405,22 +405,25 @@ test.each([
   ['a drill', IO_WRITE, SUB, BLOCKS],
   ['a promotion', IO_WRITE, BLOCK, BLOCKS - 1],
   ['a promotion', IO_ZERO, BLOCK, BLOCKS - 1],
-])('the volume of %s keeps its root until a request of kind %i with %i bytes', async (kind, io, length, merged) => {
-  const host = await Host.withImage();
-  await host.touch('source', 3);
-  await host.snapshot('source', 'replica');
-  host.clone('replica', 'vm');
-  const { root, sizeBytes } = host.record('vm');
-  if (kind === 'a drill') host.label('vm', { [DRILL_LABEL]: 'true' });
-  await host.remove('source', 'image', 'replica');
-  await host.device('vm');
-  const restoredState = { snapshotAt: NOON, root, sizeBytes, isPromoted: true };
-  if (kind === 'a promotion') host.volumes.update({ ...host.record('vm'), restoredState });
-  await host.wait(1);
-  expect(await host.root('vm')).toEqual(root);
-  await submit(await host.device('vm'), io, 0, new Uint8Array(length).fill(2));
-  expect(await host.growth()).toBe(merged);
-});
+] as const)(
+  'the volume of %s keeps its root until a request of kind %i with %i bytes',
+  async (kind, io, length, merged) => {
+    const host = await Host.withImage();
+    await host.touch('source', 3);
+    await host.snapshot('source', 'replica');
+    host.clone('replica', 'vm');
+    const { root, sizeBytes } = host.record('vm');
+    if (kind === 'a drill') host.label('vm', { [DRILL_LABEL]: 'true' });
+    await host.remove('source', 'image', 'replica');
+    await host.device('vm');
+    const restoredState = { snapshotAt: NOON, root, sizeBytes, isPromoted: true };
+    if (kind === 'a promotion') host.volumes.update({ ...host.record('vm'), restoredState });
+    await host.wait(1);
+    expect(await host.root('vm')).toEqual(root);
+    await submit(await host.device('vm'), io, 0, new Uint8Array(length).fill(2));
+    expect(await host.growth()).toBe(merged);
+  },
+);
 
 test('removing the snapshots of a reverted volume frees what it had overwritten', async () => {
   const host = await Host.withImage();

@@ -209,12 +209,13 @@ it.each([
   [undefined, 500, 'InternalError', { deletes: true, untilMs: 20_000 }],
 ])('reports %s if SeaweedFS refuses uploads with HTTP %d %s, and %j', async (code, status, name, state) => {
   const clock = skippingClock();
+  const retryMs = 'retryMs' in state ? state.retryMs : undefined;
   const server: RequestListener = ({ method }, response) => {
     response.setHeader('server', 'SeaweedFS 30GB 4.18');
     if (clock.nowMs() > state.untilMs || (method === 'DELETE' && state.deletes)) response.end();
     else refuse(status, name)(response);
   };
-  expect(await against(server, write, { clock, retryMs: state.retryMs }).catch((error) => error.code)).toBe(code);
+  expect(await against(server, write, { clock, retryMs }).catch((error) => error.code)).toBe(code);
 });
 
 it.each([
