@@ -10,7 +10,7 @@ import type { VolumeRecords } from './base-users.ts';
 const isOfBackup = ({ labels }: VolumeRecord) =>
   Object.keys(labels).some((key) => key === BACKUP_SESSION_LABEL || key.startsWith(BACKUP_BASE_LABEL));
 
-/** Returns the record that has such a root, which is the volume or its backup's snapshot. Returns null after a write. */
+/** Returns the volume or its backup's snapshot, whichever has recorded the current root, or null after a write. */
 export function findUnwrittenSince(records: VolumeRecords, volume: VolumeRecord, { tree }: PagedTree) {
   if (tree.hasDirty) return null;
   const root = tree.cleanRoot;
