@@ -30,10 +30,10 @@ async function counter(cluster: Cluster, node: string, name: string): Promise<nu
   return Number(new RegExp(`^archipelago_disk_cache_${name} (.*)`, 'm').exec(await cluster.admin(node).metrics())![1]);
 }
 
-async function withClient(uri: string, work: (client: NbdClient, offset: number) => Promise<unknown>): Promise<void> {
+async function withClient(uri: string, work: (client: NbdClient, at: number) => Promise<unknown>, step = CHUNK) {
   const client = await NbdClient.connect(uri);
   // Backwards, so that it is no scan.
-  for (let chunk = CHUNKS - 1; chunk >= 0; chunk--) await work(client, chunk * CHUNK);
+  for (let at = CHUNKS * CHUNK - step; at >= 0; at -= step) await work(client, at);
   await client.close();
 }
 
@@ -45,11 +45,11 @@ async function write(cluster: Cluster, volume: string, node: string, seed: numbe
 }
 
 /** Compares the volume, and returns the number of hits. */
-async function verify(cluster: Cluster, volume: string, node: string, content: Buffer): Promise<number> {
+async function verify(cluster: Cluster, volume: string, node: string, content: Buffer, size = CHUNK): Promise<number> {
   const before = await counter(cluster, node, 'hits_total');
-  await withClient(cluster.uri(volume, node), async (client, at) =>
-    expect(content.subarray(at, at + CHUNK).equals(await client.read(at, CHUNK)), `${volume} at ${at}`).toBe(true),
-  );
+  const compare = async (client: NbdClient, at: number) =>
+    expect(content.subarray(at, at + size).equals(await client.read(at, size)), `${volume} at ${at}`).toBe(true);
+  await withClient(cluster.uri(volume, node), compare, size);
   return (await counter(cluster, node, 'hits_total')) - before;
 }
 
@@ -158,8 +158,8 @@ requireTools([...CEPH_TOOLS, ...STALLING_DISK_TOOLS])('the disk cache', () => {
 
     const first = await fill(1);
     await disk.whileStalled(async () => {
-      // Chunks that the cache also has in memory can still be hits.
-      await verify(cluster, 'disk', 'n1', first);
+      // The copies of hot chunks in memory serve only requests for a single chunk.
+      expect(await verify(cluster, 'disk', 'n1', first, 2 * CHUNK)).toBe(0);
       await verify(cluster, 'disk', 'n1', await write(cluster, 'disk', 'n1', 2));
       await cluster.json('volume', 'snapshot', 'disk', 'stalled');
       await expectFinding(cluster, 'does not respond');
