@@ -62,10 +62,10 @@ daemonTest('a new volume migrates to a node that has not applied its creation ye
     const moved = move();
     await cluster.jsonVia(via, 'volume', 'create', `next${round}`, '--size', '1M');
     cluster.signalControl(behind, 'SIGCONT');
-    // On a busy machine the paused node's lease may have expired.
+    // On a busy machine the paused node's lease may have expired, or its connection may close during the request.
     const { value } = await eventually(`disk${round} is at ${behind}`, async () => {
       const ended = await (moves++ === 0 ? moved : move());
-      expect(ended.error?.code ?? 'unavailable', ended.stderr).toBe('unavailable');
+      expect(ended.error?.code, ended.stderr).toBeOneOf([undefined, 'unavailable', 'timeout']);
       return ended.status === 0 && ended;
     });
     expect(value).toMatchObject({ to: behind });
