@@ -137,7 +137,7 @@ export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { refuseUnmounted, systemctl, unitProperties } from './systemctl.ts';
 export { backupSnapshotName, formatTemplateName, replayCloneName, temporaryKindOf, withSuffix } from './temporary.ts';
-export { abbreviate, escapeJsonControls, NOT_IN_XML, plural, shortList } from './text.ts';
+export { abbreviate, escapeJsonControls, NOT_IN_XML, plural, shortList, withoutTrailingSlashes } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';
 export { loadTrimmer, type Trimmer } from './trimmer.ts';

@@ -3,7 +3,7 @@ export { batchesOf, forEachBounded, SerialQueue } from './concurrency.ts';
 export { ArchipelagoError, type ErrorCode } from './errors.ts';
 export { type FoundPerson, isAddress, PEOPLE_LIMITS, type PersonLabel, SHARING_NAME } from './people.ts';
 export { Semaphore } from './semaphore.ts';
-export { abbreviate, plural } from './text.ts';
+export { abbreviate, plural, withoutTrailingSlashes } from './text.ts';
 export type {
   CallerDescription,
   IssuedKey,

@@ -1,4 +1,4 @@
-/** Text for errors, logs and JSON output: limits on untrusted text, and plurals. */
+/** Text for errors, logs and JSON output: limits on untrusted text, trimming, and plurals. */
 
 /**
  * The characters that `JSON.stringify` leaves unescaped although a terminal interprets or hides them: DEL, C1, format
@@ -18,6 +18,9 @@ export function abbreviate(text: string, maxLength: number): string {
   const half = Math.floor((maxLength - 1) / 2);
   return `${text.slice(0, half)}…${text.slice(-half)}`.toWellFormed();
 }
+
+/** The lookbehind keeps the search linear in a long run of slashes that does not end the text. */
+export const withoutTrailingSlashes = (text: string): string => text.replace(/(?<!\/)\/+$/, '');
 
 /** Matches a character outside XML 1.0's `Char`. Not even a character reference can represent it. */
 export const NOT_IN_XML = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;

@@ -11,6 +11,7 @@ import {
   isLoopback,
   isSystemError,
   nodeNameProblem,
+  withoutTrailingSlashes,
   zoneProblem,
 } from '../base/index.ts';
 import type { AccountLimits } from '../objects/index.ts';
@@ -489,7 +490,7 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
     objects: objects && {
       ...objects,
       publicUrl:
-        given.objects.publicUrl === undefined ? null : new URL(given.objects.publicUrl).href.replace(/\/+$/, ''),
+        given.objects.publicUrl === undefined ? null : withoutTrailingSlashes(new URL(given.objects.publicUrl).href),
       trustedProxies: given.objects.trustedProxies ?? null,
       domain: given.objects.domain?.toLowerCase() ?? null,
       processes: given.objects.processes,

@@ -1,5 +1,6 @@
 /** The table `[objects.keystone]` of `node.toml`. */
 import { z } from 'zod';
+import { withoutTrailingSlashes } from '../base/index.ts';
 import { isProtectedUrl, newAccountQuota } from './oidc-config.ts';
 
 const roles = z.array(z.string().min(1));
@@ -30,7 +31,7 @@ export const keystoneSchema = z
 export function resolveKeystone(given: z.output<typeof keystoneSchema>, resolvePath: (path: string) => string) {
   const { url, caFile, adminRoles, readerRoles, quotaBytes, quotaObjects } = given;
   return {
-    url: `${url.replace(/(\/v3)?\/*$/, '')}/v3`,
+    url: `${withoutTrailingSlashes(url).replace(/\/v3$/, '')}/v3`,
     caFile: caFile === undefined ? null : resolvePath(caFile),
     adminRoles: adminRoles.map((role) => role.toLowerCase()),
     readerRoles: readerRoles.map((role) => role.toLowerCase()),

@@ -1,5 +1,5 @@
 /** Selects the endpoint, the key and the connection settings: from the variables, and else from the stored login. */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, withoutTrailingSlashes } from '../base/index.ts';
 import { type Environment, readLogin, type StoredLogin } from './stored-login.ts';
 
 export interface Credentials {
@@ -68,7 +68,8 @@ export function httpUrl(text: string): URL | null {
   return url?.protocol === 'http:' || url?.protocol === 'https:' ? url : null;
 }
 
-const rootPathOf = ({ pathname }: URL): string => pathname.replace(/(\/auth\/v1(\.0)?|\/v1\/AUTH_[^/]+)?\/*$/, '');
+const rootPathOf = ({ pathname }: URL): string =>
+  withoutTrailingSlashes(pathname).replace(/(\/auth\/v1(\.0)?|\/v1\/AUTH_[^/]+)$/, '');
 
 /** Returns the gateway's URL for display, without a password. */
 export const endpointOf = (url: URL): string => url.origin + rootPathOf(url);

@@ -1,5 +1,5 @@
 /** The command-line syntax for objects, folders and buckets: `object:/ACCOUNT/BUCKET[/NAME]`. */
-import { ArchipelagoError } from '../base/portable.ts';
+import { ArchipelagoError, withoutTrailingSlashes } from '../base/portable.ts';
 
 /** An object, or with empty last fields its container, its account or all accounts. */
 export interface ObjectPath {
@@ -22,7 +22,7 @@ export function parseLocation(text: string): ObjectLocation {
     throw new ArchipelagoError('invalid-argument', `'${text}' is not an object path`, {
       hint: 'use the form object:/ACCOUNT/BUCKET[/NAME]',
     });
-  const name = path.replace(/\/+$/, '');
+  const name = withoutTrailingSlashes(path);
   return { account, container, name, isFolder: name === '' || name !== path };
 }
 

@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { ClientRequest } from 'node:http';
-import { ArchipelagoError, type Clock, isLoopback, isSystemError } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, isLoopback, isSystemError, withoutTrailingSlashes } from '../../base/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import { request as httpRequest } from './node-http.ts';
 
@@ -31,7 +31,7 @@ export function remoteEndpoint(
   const isTls = url.protocol === 'https:';
   const host = url.hostname.replace(/^\[|\]$/g, '');
   // A reverse proxy may serve the API below a path.
-  const prefix = url.pathname.replace(/\/+$/, '');
+  const prefix = withoutTrailingSlashes(url.pathname);
   const address = url.origin + prefix;
   if (!isTls && !isLoopback(host)) warn(`the token is sent to ${address} in clear text; use https://`);
   // Verification is explicit, so that NODE_TLS_REJECT_UNAUTHORIZED cannot disable it.

@@ -1,5 +1,6 @@
 /** The listing of a folder link, as JSON or as a page without scripts. It names neither the account nor the bucket. */
 
+import { withoutTrailingSlashes } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { firstHeader, type HttpRequest, type HttpResponse, json, split, text } from '../object-http/exchange.ts';
 import type { ArchiveMemory } from './archives/memory.ts';
@@ -49,7 +50,7 @@ export async function folderResponse(
   return folderPage({ ...page, folder: folderName(context), path: location.path, root, expiresAtMs, limit });
 }
 
-const folderName = ({ resource }: core.LinkContext) => resource.name.replace(/\/+$/, '').split('/').at(-1) || '/';
+const folderName = ({ resource }: core.LinkContext) => withoutTrailingSlashes(resource.name).split('/').at(-1) || '/';
 
 function describe(context: core.LinkContext, { path, url }: FolderLocation, { rows, next }: core.LinkedPage) {
   const { expiresAtMs } = context.link;

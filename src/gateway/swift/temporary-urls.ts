@@ -1,6 +1,7 @@
 /** Swift's temporary URLs. They need no token, and are signed with a key of the account or the container. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { BlockList } from 'node:net';
+import { withoutTrailingSlashes } from '../../base/index.ts';
 import type { Resource } from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
@@ -96,6 +97,6 @@ function dispositionOf(query: URLSearchParams, object: string, own: string | num
   if (query.has('inline')) return filename ? `inline; ${filenameParameters(filename)}` : 'inline';
   if (filename) return `attachment; ${filenameParameters(filename)}`;
   return own === undefined
-    ? `attachment; ${filenameParameters(object.replace(/\/+$/, '').split('/').at(-1) ?? '')}`
+    ? `attachment; ${filenameParameters(withoutTrailingSlashes(object).split('/').at(-1) ?? '')}`
     : String(own);
 }

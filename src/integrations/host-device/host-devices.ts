@@ -1,6 +1,13 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, type Clock, pause, refuseReplaced, retryUntil } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  pause,
+  refuseReplaced,
+  retryUntil,
+  withoutTrailingSlashes,
+} from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
 import { type HelperValues, startHelper } from './device-helper.ts';
 import { hasItsDevice, whilePinned } from './identity.ts';
@@ -263,7 +270,9 @@ class HelperDevices implements HostDevices {
       readOnly: readOnly ? 'yes' : 'no',
       directory: this.directory,
       server,
-      export: ['device', target.exportName, opening, clusterId, replaced && 'replaced'].join('/').replace(/\/+$/, ''),
+      export: withoutTrailingSlashes(
+        ['device', target.exportName, opening, clusterId, replaced && 'replaced'].join('/'),
+      ),
       ...(clusterId !== undefined && { clusterId }),
       ...(opening !== undefined && { opening: String(opening) }),
       ...(standsInFor !== undefined && { standsInFor }),

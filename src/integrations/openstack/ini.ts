@@ -19,7 +19,8 @@ export function parseIni(text: string): Sections {
   let lastKey: string | null = null;
   for (const line of text.split('\n').map((each) => each.trimEnd())) {
     const [, section] = /^\[(.+)]$/.exec(line) ?? [];
-    const [, key, value = ''] = /^([^\s#;[][^=:]*?)\s*[=:]\s*(.*)$/.exec(line) ?? [];
+    const option = /^([^\s#;[][^=:]*)[=:](.*)$/s.exec(line) ?? [];
+    const [, key, value = ''] = option.map((part) => part.trim());
     if (section !== undefined) options = sections[section === 'DEFAULT' ? section : section.toLowerCase()] ??= {};
     else if (key !== undefined) options[key] = value.replace(/^(["'])(.*)\1$/, '$2');
     // An indented line continues the value above it.

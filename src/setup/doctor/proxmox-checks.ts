@@ -209,7 +209,7 @@ async function checkLvmFilter(host: Host): Promise<Finding[]> {
 }
 
 function oneLine(stderr: string): string {
-  const text = stderr.trim().replace(/\s*\n\s*/g, '; ');
+  const text = stderr.trim().replace(/\s+/g, (gap) => (gap.includes('\n') ? '; ' : gap));
   return text.slice(0, MAX_REASON_LENGTH).replace(/\.$/, '') || 'the program printed no reason';
 }
 

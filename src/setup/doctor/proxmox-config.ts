@@ -1,4 +1,5 @@
 /** Parses the parts of Proxmox VE's storage.cfg, VM configurations and LVM filter that `doctor` needs. */
+import { setFlagsFromString } from 'node:v8';
 import { ArchipelagoError } from '../../base/index.ts';
 
 const DEFAULT_SOCKETS = '/srv/archipelago-data/*/admin.sock';
@@ -53,10 +54,11 @@ export function isScannedByLvm(filter: string, device: string): boolean {
   return rules.find(([, , pattern]) => matchesRule(pattern!, device))?.[1] !== 'r';
 }
 
-/** LVM has its own dialect of regular expressions. */
+/** LVM has its own dialect of regular expressions. Like LVM, V8's linear engine needs no backtracking for it. */
 function matchesRule(pattern: string, device: string): boolean {
+  setFlagsFromString('--enable-experimental-regexp-engine');
   try {
-    return new RegExp(pattern).test(device);
+    return new RegExp(pattern, 'l').test(device);
   } catch (cause) {
     throw new ArchipelagoError('invalid-argument', `cannot evaluate '${pattern}' in LVM's global_filter`, { cause });
   }

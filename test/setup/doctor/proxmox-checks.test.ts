@@ -124,6 +124,7 @@ it.each([
   ['"a|.*|","r|/dev/nbd.*|"', true],
   ['"r|/dev/zd.*|","r|/dev/nbd.*|"', false],
   ['"a|^/dev/sda|","r/.*/"', false],
+  [`"r|${'x?'.repeat(60)}/dev/nbd.*|"`, false],
 ])('reports whether LVM scans host devices with the filter %s', async (rules, isScanned) => {
   program('sbin/lvmconfig', `echo 'global_filter=[${rules}]'`);
   expect(await check()).toEqual(isScanned ? [found('warning', 'LVM scans', '', 'global_filter')] : []);
