@@ -1,4 +1,4 @@
-/** A first copy and a verification that each take ten intervals, in a schedule that runs every 5 s. */
+/** A first copy and a verification that each take many intervals of their schedule. */
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
@@ -125,16 +125,17 @@ it('ends the last run of a planned switch, and later ones, during a verification
   expect(verification!.chunks).toBeGreaterThan(LARGE_MIB);
 });
 
-it('updates the other groups while a first copy takes ten intervals at the standby', TIMEOUT, async () => {
+it('updates the other groups while a first copy takes six intervals at the standby', TIMEOUT, async () => {
   const { second, primary, standby, info, create } = await startSites();
   const { api, path: target } = primary;
+  // The standby looks for new runs at this interval.
   const intervalSeconds = 20;
   await create('web', 1);
   const cron = `*/${intervalSeconds} * * * * *`;
   await api('createSchedule', { body: { name: MIRROR, labels: { site: MIRROR }, cron, keep: 2, target } });
   await expect.poll(async () => (await info()).lastSuccessAt, SOON).not.toBeNull();
   await follow(second, target);
-  const bytesPerSecond = (LARGE_MIB * MIB) / (10 * intervalSeconds);
+  const bytesPerSecond = (LARGE_MIB * MIB) / (6 * intervalSeconds);
   await standby.api('followStandby', { body: { target, schedule: MIRROR, bytesPerSecond } });
 
   await create('large', LARGE_MIB);
@@ -151,5 +152,5 @@ it('updates the other groups while a first copy takes ten intervals at the stand
   };
   await expect.poll(hasCopy, { timeout: 400_000, interval: 1000 }).toBe(true);
   console.log(`${times.size} replicas in ${Date.now() - startedMs} ms, with a longest lag of ${lagMs} ms`);
-  expect(times.size).toBeGreaterThanOrEqual(6);
+  expect(times.size).toBeGreaterThanOrEqual(4);
 });

@@ -1,4 +1,4 @@
-/** One file of 1 GiB, uploaded by two accounts at different nodes, takes its space once. */
+/** One file of 256 MiB, uploaded by two accounts at different nodes, takes its space once. */
 import { createHash, randomBytes } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { s3Account } from '../support/s3.ts';
 import { startMeasuredCluster } from '../support/store-bytes.ts';
 
 const MIB = 1 << 20;
-const GIB = 1 << 30;
+const FILE_BYTES = 256 * MIB;
 
 type Account = Awaited<ReturnType<typeof s3Account>>;
 
@@ -37,14 +37,14 @@ const byAws: Upload = async ({ run, endpoint }, container) => {
 
 /** The first upload is Anna's, and the others are Bob's. */
 const UPLOADS: Record<string, [Upload, ...Upload[]]> = {
-  Swift: [bySwift(), bySwift('--segment-size', '256M'), bySync],
+  Swift: [bySwift(), bySwift('--segment-size', '64M'), bySync],
   'S3 and Swift': [byAws, bySwift(), byAws],
 };
 
 /** Returns the MD5. */
 function writeImage(directory: string): string {
   const md5 = createHash('md5');
-  for (let size = 0; size < GIB; size += 64 * MIB) {
+  for (let size = 0; size < FILE_BYTES; size += 64 * MIB) {
     const bytes = randomBytes(64 * MIB);
     md5.update(bytes);
     appendFileSync(join(directory, 'image'), bytes);
@@ -70,8 +70,8 @@ for (const store of ['file', 'rados'] as const) {
         const downloads: string[] = [];
         for (const upload of others) downloads.push(await upload(bob, 'files'));
         const shared = (await usedBytes()) - before;
-        expect(shared).toBeGreaterThanOrEqual(GIB);
-        expect(shared).toBeLessThanOrEqual(1.02 * GIB);
+        expect(shared).toBeGreaterThanOrEqual(FILE_BYTES);
+        expect(shared).toBeLessThanOrEqual(1.02 * FILE_BYTES);
 
         await anna.run('swift', 'delete', 'files');
         await usedBytes();

@@ -1,7 +1,8 @@
 /** QEMU with `cache=writeback` on a mapped volume: with `fuse` on this machine, and with `nbd` in User-mode Linux. */
 import { join } from 'node:path';
-import { it } from 'vitest';
-import { bootUml } from '../../../chaos/process/uml/guest.ts';
+import { afterAll, beforeAll, it } from 'vitest';
+import { Ending } from '../../../chaos/process/ending.ts';
+import { bootUml, type UmlGuest } from '../../../chaos/process/uml/guest.ts';
 import { quoted } from '../../../src/terminal/text.ts';
 import { requireTools } from '../../support/tools.ts';
 import { startCluster } from '../support/cluster.ts';
@@ -17,13 +18,20 @@ requireTools(['root', 'perl', 'losetup', 'qemu-system-x86_64'])('the page cache 
 });
 
 requireTools(['root', 'perl', 'user-mode-linux', 'qemu-system-x86_64'])('the page cache of an nbd device', () => {
-  for (const title of Object.keys(SCENARIOS)) {
+  const ending = new Ending();
+  let guest: UmlGuest;
+  beforeAll(async () => {
+    guest = await bootUml(ending.add);
+    await guest.run(`
+      mkfs.ext4 -q -E lazy_journal_init=1,nodiscard /dev/ubda
+      mount -o noinit_itable /dev/ubda /mnt`);
+  }, timeout);
+  afterAll(() => ending.run());
+
+  for (const title of Object.keys(SCENARIOS))
     it(title, { timeout }, async () => {
-      const guest = await bootUml(atTestEnd);
-      await guest.run(`
-        mkfs.ext4 -q -E lazy_journal_init=1,nodiscard /dev/ubda
-        mount -o noinit_itable /dev/ubda /mnt
-        TMPDIR=/mnt NODE_COMPILE_CACHE=/run/cache ${process.execPath} ${GUEST_PROGRAM} ${quoted(title)}`);
+      await guest.run(
+        `TMPDIR=/mnt NODE_COMPILE_CACHE=/run/cache ${process.execPath} ${GUEST_PROGRAM} ${quoted(title)}`,
+      );
     });
-  }
 });

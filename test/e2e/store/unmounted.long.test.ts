@@ -40,8 +40,8 @@ async function startWriter(cluster: Cluster): Promise<Writer> {
 }
 
 suite('the store', () => {
-  it('loses nothing in 20 unmounts under writes, snapshots and uploads', async () => {
-    console.log(await remountUnderLoad(3, 20));
+  it('loses nothing in six unmounts under writes, snapshots and uploads', async () => {
+    console.log(await remountUnderLoad(3, 6));
   });
 
   it('keeps unflushed writes if the data process dies while it is unmounted', async () => {

@@ -129,13 +129,10 @@ async function useOverS3(): Promise<void> {
 }
 
 requireTools(['qemu-io', 'nbdcopy'])('data of version 0.3.0', () => {
-  daemonTest('is read, hashed, scrubbed, versioned and cloned after a clean stop', () =>
-    useAfterUpgrade((cluster) => cluster.down()),
-  );
-
-  daemonTest('is read, hashed, scrubbed, versioned and cloned after a kill', () =>
-    useAfterUpgrade((cluster) => cluster.killAll()),
-  );
+  // Both clusters wait a minute for their garbage collection.
+  daemonTest('is read, hashed, scrubbed, versioned and cloned after a clean stop, and after a kill', async () => {
+    await Promise.all([useAfterUpgrade((cluster) => cluster.down()), useAfterUpgrade((cluster) => cluster.killAll())]);
+  });
 
   daemonTest('is listed, read, tagged and copied over S3, which gets 501 before the upgrade is finished', useOverS3);
 
