@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { drawChart } from '../../chaos/process/month/figures/chart.ts';
 import { type DayRecord, FIGURE_NAMES, type FigureName, findGrowth } from '../../chaos/process/month/figures/series.ts';
 
-const FIXED: FigureName[] = ['raftFiles', 'diskCaches'];
+const FIXED: FigureName[] = ['raftFiles', 'journals', 'diskCaches'];
 
 /** All other figures are constant. A null is a day without a measurement. */
 function monthWith(name: FigureName, valueOn: (day: number) => number | null): DayRecord[] {
@@ -25,14 +25,21 @@ it.each(FIGURE_NAMES.filter((name) => !FIXED.includes(name)))('detects the stead
   expect(findGrowth(monthWith(name, (day) => 50 + day))).toEqual([expect.stringContaining('1.23 times')]);
 });
 
-it.each(['liveHeap', 'mallocUsed'] as const)('accepts only 1.05 times day 15 for %s', (name) => {
-  expect(findGrowth(monthWith(name, (day) => (day === 30 ? 105 : 100)))).toEqual([]);
-  expect(findGrowth(monthWith(name, (day) => (day === 30 ? 106 : 100)))).toHaveLength(1);
+it.each([
+  ['liveHeap', 105],
+  ['mallocUsed', 110],
+] as const)('limits %s to %i percent of day 15', (name, percent) => {
+  expect(findGrowth(monthWith(name, (day) => (day === 30 ? percent : 100)))).toEqual([]);
+  expect(findGrowth(monthWith(name, (day) => (day === 30 ? percent + 1 : 100)))).toHaveLength(1);
 });
 
-it.each(FIXED)('compares %s with a fixed size', (name) => {
-  expect(findGrowth(monthWith(name, (day) => day << 20))).toEqual([]);
-  expect(findGrowth(monthWith(name, (day) => day << 21))).toEqual([expect.stringContaining('pages +30 MiB')]);
+it.each([
+  ['raftFiles', 36 << 20],
+  ['journals', 192 << 10],
+  ['diskCaches', 48 << 20],
+] as const)('limits %s to %i bytes', (name, limit) => {
+  expect(findGrowth(monthWith(name, (day) => (day === 30 ? limit : 100)))).toEqual([]);
+  expect(findGrowth(monthWith(name, (day) => (day === 30 ? limit + 1 : limit)))).toHaveLength(1);
 });
 
 it('ignores the days before the retention is reached', () => {

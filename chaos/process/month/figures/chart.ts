@@ -8,7 +8,8 @@ import {
   formatFigure,
   LAST_DAY,
   limitOf,
-  MAX_LIVE_RATIO,
+  MAX_HEAP_RATIO,
+  MAX_MALLOC_RATIO,
   MAX_RATIO,
   ratioOf,
   totalOf,
@@ -29,8 +30,8 @@ path { fill: none; stroke: #ddd }
 const LINE_HEIGHT = 17;
 const LEGEND = [
   `Horizontal axis: the day of the month. Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
-  `Dashed: the limit, which is ${MAX_RATIO} times day ${BASE_DAY}, or ${MAX_LIVE_RATIO} times for the live heap and malloc.`,
-  'The LevelDB files and the disk caches have a fixed limit.',
+  `Dashed: the limit of ${MAX_RATIO} times day ${BASE_DAY}. It is ${MAX_HEAP_RATIO} for the live heap, and ${MAX_MALLOC_RATIO} for malloc.`,
+  'The LevelDB files, the journals and the disk caches have a fixed limit.',
 ];
 
 export function drawChart(records: readonly DayRecord[]): string {

@@ -5,15 +5,16 @@ import { DISK_CACHE_BYTES } from '../context.ts';
 export const BASE_DAY = 15;
 export const LAST_DAY = 30;
 export const MAX_RATIO = 1.2;
-/** Live memory contains neither garbage nor the allocators' reserves, so it varies little. */
-export const MAX_LIVE_RATIO = 1.05;
+/** Live memory contains neither garbage nor the allocators' reserves, but malloc also holds pooled buffers. */
+export const MAX_HEAP_RATIO = 1.05;
+export const MAX_MALLOC_RATIO = 1.1;
 const NAMED_PARTS = 4;
 
 export interface Figure {
   readonly title: string;
   readonly column: string;
   readonly isBytes?: true;
-  /** Replaces `MAX_RATIO` where a cycle can be half a month long, or the size is configured. */
+  /** Replaces `MAX_RATIO` for a figure that rises and falls in cycles, or whose size is configured. */
   readonly limit?: number;
   /** Replaces `MAX_RATIO`. */
   readonly ratio?: number;
@@ -29,11 +30,12 @@ const TABLE = {
   // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
   raftFiles: { title: 'LevelDB files', column: 'leveldb', isBytes: true, limit: 3 * (12 << 20) },
   nodeFiles: { title: 'Other files of the nodes', column: 'node-files', isBytes: true },
-  journals: { title: 'Journals', column: 'journals', isBytes: true },
+  // The object index adds up to 50 KiB on some days, depending on the time of its last checkpoint.
+  journals: { title: 'Journals', column: 'journals', isBytes: true, limit: 192 << 10 },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
-  liveHeap: { title: 'Live heap, oldest node', column: 'heap', isBytes: true, ratio: MAX_LIVE_RATIO },
-  mallocUsed: { title: 'Used by malloc, oldest node', column: 'malloc', isBytes: true, ratio: MAX_LIVE_RATIO },
+  liveHeap: { title: 'Live heap, oldest node', column: 'heap', isBytes: true, ratio: MAX_HEAP_RATIO },
+  mallocUsed: { title: 'Used by malloc, oldest node', column: 'malloc', isBytes: true, ratio: MAX_MALLOC_RATIO },
   descriptors: { title: 'Descriptors, all nodes', column: 'fds' },
   oldestDescriptors: { title: 'Descriptors, oldest node', column: 'oldest-fds' },
   guests: { title: 'Store operations per guest request', column: 'ops/request' },
