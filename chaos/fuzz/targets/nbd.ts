@@ -86,7 +86,7 @@ async function serve(pieces: Buffer[], effects: Effects): Promise<void> {
     return device.extents(offset, length);
   };
   const attach = async (name: string) => {
-    if (name !== 'v') throw new ArchipelagoError('not-found', 'there is no such export');
+    if (name !== 'v' && name !== 'id:1') throw new ArchipelagoError('not-found', 'there is no such export');
     return { ...device, extents, close: async () => undefined };
   };
   const { promise: closed, resolve } = Promise.withResolvers();
