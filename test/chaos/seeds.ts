@@ -74,11 +74,11 @@ export function itRunsOlderLevels(scenario: Scenario, count: number, levels: rea
 }
 
 /**
- * The search ignores the recorded seed: it shows that the scenario still reaches each bug within `budget` seeds from
- * seed 1.
+ * Shows that the scenario still reaches each bug within `budget` seeds from seed 1. A recorded seed in that range needs
+ * no search, because `itCatchesBugsAtRecordedSeeds` already shows it.
  */
 export function itFindsBugsBySearch(scenario: Scenario, budget: number): void {
-  for (const bug of scenario.bugs) {
+  for (const bug of scenario.bugs.filter(({ seed }) => seed > budget)) {
     it(`a search of ${budget} seeds finds ${bug.name} through '${bug.caughtBy}'`, SERIES, async () => {
       const { seed, others } = await searchSeed(scenario, bug, 1, budget);
       expect(seed, `first seeds of other detectors: ${JSON.stringify([...others])}`).not.toBeNull();

@@ -1,4 +1,4 @@
-/** The file-aged scenario from a random base seed, and a search for each of its planted bugs. */
+/** The file-aged scenario from a random base seed, and the search for its planted bugs. */
 import { FILE_AGED } from '../../../chaos/sim/file/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The file scenario from a random base seed, and a search for each of its planted bugs. */
+/** The file scenario from a random base seed, and the search for its planted bugs. */
 import { FILE } from '../../../chaos/sim/file/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 

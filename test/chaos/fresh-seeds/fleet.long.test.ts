@@ -1,4 +1,4 @@
-/** The fleet scenario from a random base seed, and a search for each of its planted bugs. */
+/** The fleet scenario from a random base seed, and the search for its planted bugs. */
 import { FLEET } from '../../../chaos/sim/fleet/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The lost-majority scenario from a random base seed, and a search for each of its planted bugs. */
+/** The lost-majority scenario from a random base seed, and the search for its planted bugs. */
 import { LOST_MAJORITY } from '../../../chaos/sim/ownership/lost-majority.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The model-aged scenario from a random base seed, and a search for each of its planted bugs. */
+/** The model-aged scenario from a random base seed, and the search for its planted bugs. */
 import { MODEL_AGED } from '../../../chaos/sim/model/aged.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The model scenario for volume protection from a random base seed, and a search for each of its planted bugs. */
+/** The model scenario for volume protection from a random base seed, and the search for its planted bugs. */
 import { MODEL_PROTECTION } from '../../../chaos/sim/model/protection.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

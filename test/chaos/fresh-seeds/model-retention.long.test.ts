@@ -1,4 +1,4 @@
-/** The model scenario for scheduled retention from a random base seed, and a search for each of its planted bugs. */
+/** The model scenario for scheduled retention from a random base seed, and the search for its planted bugs. */
 import { MODEL_RETENTION } from '../../../chaos/sim/model/backups/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The model scenario for standbys from a random base seed, and a search for each of its planted bugs. */
+/** The model scenario for standbys from a random base seed, and the search for its planted bugs. */
 import { MODEL_STANDBY } from '../../../chaos/sim/model/standby/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

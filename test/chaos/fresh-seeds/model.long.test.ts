@@ -1,4 +1,4 @@
-/** The model scenario from a random base seed, and a search for each of its planted bugs. */
+/** The model scenario from a random base seed, and the search for its planted bugs. */
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 

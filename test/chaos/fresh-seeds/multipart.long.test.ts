@@ -1,4 +1,4 @@
-/** The multipart scenario from a random base seed, and a search for each of its planted bugs. */
+/** The multipart scenario from a random base seed, and the search for its planted bugs. */
 import { MULTIPART } from '../../../chaos/sim/multipart/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 

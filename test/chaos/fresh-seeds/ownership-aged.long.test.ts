@@ -1,4 +1,4 @@
-/** The ownership-aged scenario from a random base seed, and a search for each of its planted bugs. */
+/** The ownership-aged scenario from a random base seed, and the search for its planted bugs. */
 import { OWNERSHIP_AGED } from '../../../chaos/sim/ownership/aged.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The ownership-cached scenario from a random base seed, and a search for each of its planted bugs. */
+/** The ownership-cached scenario from a random base seed, and the search for its planted bugs. */
 import { OWNERSHIP_CACHED } from '../../../chaos/sim/ownership/cached.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

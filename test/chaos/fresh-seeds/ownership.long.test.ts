@@ -1,4 +1,4 @@
-/** The ownership scenario from a random base seed, and a search for each of its planted bugs. */
+/** The ownership scenario from a random base seed, and the search for its planted bugs. */
 
 import { RANDOMIZED_BUGS } from '../../../chaos/sim/ownership/randomized/bugs/index.ts';
 import { OWNERSHIP } from '../../../chaos/sim/ownership/scenario.ts';

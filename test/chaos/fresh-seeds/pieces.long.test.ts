@@ -1,4 +1,4 @@
-/** The pieces scenario from a random base seed, and a search for each of its planted bugs. */
+/** The pieces scenario from a random base seed, and the search for its planted bugs. */
 import { PIECES } from '../../../chaos/sim/pieces/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 

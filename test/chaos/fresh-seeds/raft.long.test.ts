@@ -1,4 +1,4 @@
-/** The raft scenario from a random base seed, and a search for each of its planted bugs. */
+/** The raft scenario from a random base seed, and the search for its planted bugs. */
 import { expect, it } from 'vitest';
 import { Violation } from '../../../chaos/checkers/checker.ts';
 import { BUGS } from '../../../chaos/sim/raft/bugs/index.ts';

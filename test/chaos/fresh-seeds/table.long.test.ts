@@ -1,4 +1,4 @@
-/** The table scenario from a random base seed, and a search for each of its planted bugs. */
+/** The table scenario from a random base seed, and the search for its planted bugs. */
 import { TABLE } from '../../../chaos/sim/table/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 

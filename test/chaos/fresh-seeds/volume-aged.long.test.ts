@@ -1,4 +1,4 @@
-/** The volume-aged scenario from a random base seed, and a search for each of its planted bugs. */
+/** The volume-aged scenario from a random base seed, and the search for its planted bugs. */
 import { VOLUME_AGED } from '../../../chaos/sim/volume/aged.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

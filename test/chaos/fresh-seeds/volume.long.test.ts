@@ -1,4 +1,4 @@
-/** The volume scenario from a random base seed, and a search for each of its planted bugs. */
+/** The volume scenario from a random base seed, and the search for its planted bugs. */
 import { VOLUME } from '../../../chaos/sim/volume/scenario.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
 
