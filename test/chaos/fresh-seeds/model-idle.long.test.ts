@@ -1,4 +1,4 @@
-/** The model scenario for skipped GC scans from a random base seed, and a search for each planted bug. */
+/** The model scenario for skipped GC scans from a random base seed, and the search for its planted bugs. */
 import { MODEL_IDLE } from '../../../chaos/sim/model/idle.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -1,4 +1,4 @@
-/** The model scenario for stalls and faulty calls from a random base seed, and a search for each planted bug. */
+/** The model scenario for stalls and faulty calls from a random base seed, and the search for its planted bugs. */
 import { MODEL_STALLS } from '../../../chaos/sim/model/stalls.ts';
 import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { MODEL_RETENTION } from '../../../chaos/sim/model/backups/scenario.ts';
 import { longOnly } from '../../support/long-only.ts';
-import { itCatchesBugsAtRecordedSeeds, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, sumCleanRuns } from '../seeds.ts';
 
 const RUNS = [
   'with interruption',
@@ -18,4 +18,6 @@ longOnly(it)('fixed seeds agree with the model, and every kind of run occurs', a
   expect(RUNS.filter((kind) => !counts.has(`backup run ${kind}`))).toEqual([]);
 });
 
+// The repeat of a failed run is interrupted after it has backed up a group.
+itRunsClean(MODEL_RETENTION, [2701050665]);
 itCatchesBugsAtRecordedSeeds(MODEL_RETENTION);

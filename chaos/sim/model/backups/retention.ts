@@ -133,11 +133,12 @@ async function checkRuns(run: Run): Promise<void> {
   const { received, scheduled } = run.model.target;
   const catalogs = received.filter(({ part }) => part === 'catalog');
   const isFinal = ({ catalog }: Header) => (catalog as { finishedAt: unknown }).finishedAt !== null;
-  for (const [id, header] of new Map(catalogs.filter(isFinal).map((each) => [each.run!, each]))) {
-    // The leader repeats a failed run when its schedule is resumed.
-    if (scheduled.get(id)?.catalogId === header.id) continue;
-    const backups = expectedBackups(run, received.slice(0, received.indexOf(header)));
-    scheduled.set(id, { catalogId: header.id, backups });
+  for (const id of new Set(catalogs.filter(isFinal).map((each) => each.run!))) {
+    // The leader repeats a failed run when its schedule is resumed. An interrupted repeat adds backups, but no catalog.
+    const end = received.findLastIndex((header) => runIdOf(header) === id);
+    const lastId = received[end]!.id;
+    if (scheduled.get(id)?.lastId === lastId) continue;
+    scheduled.set(id, { lastId, backups: expectedBackups(run, received.slice(0, end + 1)) });
   }
   const { runs } = await quietCommand(run, listRuns);
   const listed = runs.map(({ id }) => id);

@@ -30,7 +30,7 @@ export class TargetModel {
   /** The header of every manifest, in the order of their arrival. */
   readonly received: Header[] = [];
   /** For each finished run, the catalog of its last attempt, and the backup from which each volume must return. */
-  readonly scheduled = new Map<string, { catalogId: string; backups: ReadonlyMap<string, string> }>();
+  readonly scheduled = new Map<string, { lastId: string; backups: ReadonlyMap<string, string> }>();
 
   /** `gate` precedes each request. */
   connect(clock: Clock, listsByPrefix: boolean, gate: (request: string) => Promise<void>): Transport {
