@@ -135,7 +135,7 @@ it('updates the other groups while a first copy takes six intervals at the stand
   await api('createSchedule', { body: { name: MIRROR, labels: { site: MIRROR }, cron, keep: 2, target } });
   await expect.poll(async () => (await info()).lastSuccessAt, SOON).not.toBeNull();
   await follow(second, target);
-  const bytesPerSecond = (LARGE_MIB * MIB) / (6 * intervalSeconds);
+  const bytesPerSecond = Math.floor((LARGE_MIB * MIB) / (6 * intervalSeconds));
   await standby.api('followStandby', { body: { target, schedule: MIRROR, bytesPerSecond } });
 
   await create('large', LARGE_MIB);
