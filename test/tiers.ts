@@ -28,7 +28,8 @@ export const FAST = without(files('**/*'), files('**/*.{system,long}'));
 
 /** Only Vite's module runner can replace a module or its exports, and load TSX. */
 const NEEDS_VITE = /vi\.(?:mock|doMock)\(|import \* as (\w+) .*spyOn\(\1,|from '[^']+\.tsx'/s;
-const MEASURES_PROCESS = /memoryUsage|getActiveResources|setFlagsFrom/;
+/** Fake timers would also count and run the timers that an earlier file's libraries still set. */
+const MEASURES_PROCESS = /memoryUsage|getActiveResources|setFlagsFrom|useFakeTimers/;
 
 /** An isolated file runs in a process of its own, under Vite's module runner and with V8's default flags. */
 export function splitIsolated(all: readonly string[]): { plain: string[]; isolated: string[] } {

@@ -124,7 +124,6 @@ describe('ID tokens', () => {
   });
 
   it('tolerates five minutes between the clocks, and names a larger difference', async () => {
-    vi.useFakeTimers({ toFake: ['Date'] });
     onTestFinished(() => void vi.useRealTimers());
     // The provider's tokens last 600 s.
     let behindSeconds = 600 + 290;
