@@ -133,7 +133,10 @@ const publicUrl = z
     (url) => /^https?:\/\/[^\s/?#@]+(\/[^\s?#]*)?$/.test(url) && URL.canParse(url),
     'must be a URL such as https://files.example.org, without a query',
   )
-  .refine((url) => !/\/(auth\/v1(\.0)?|v1(\/AUTH_[^/]*)?)\/*$/.test(url), 'must not include /v1 or /auth/v1.0');
+  .refine(
+    (url) => !/\/(auth\/v1(\.0)?|v1(\/AUTH_[^/]*)?)$/.test(withoutTrailingSlashes(url)),
+    'must not include /v1 or /auth/v1.0',
+  );
 const addressRange = z
   .string()
   .refine(

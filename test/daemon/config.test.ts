@@ -325,6 +325,12 @@ describe('node.toml', () => {
     expect(objects?.keystone).toMatchObject({ url: 'http://k/identity/v3', adminRoles: ['member'] });
   });
 
+  it("keeps a million slashes within Keystone's URL, on which a backtracking search would hang", () => {
+    const url = `https://k${'/'.repeat(1_000_000)}identity`;
+    const { objects } = read(`${TOP}${STORE}[objects]\nlisten = "127.0.0.1:1"\n[objects.keystone]\nurl = "${url}"`);
+    expect(objects?.keystone?.url).toBe(`${url}/v3`);
+  });
+
   it('is read from its file, and a missing file is reported', () => {
     const directory = mkdtempSync(join(tmpdir(), 'arch-config-'));
     const file = join(directory, 'node.toml');

@@ -10,6 +10,11 @@ it('reads comments, quotes, colons, continuations and repeated sections', () => 
   expect(parseList(sections['DEFAULT']!['d'])).toEqual(['1', '2']);
 });
 
+it('reads a key with a million blanks, on which a backtracking search would hang', () => {
+  const key = `a${' \r'.repeat(500_000)}b`;
+  expect(parseIni(`[s]\n${key} = 1`)['s']).toEqual({ [key]: '1' });
+});
+
 it.each(SERVICES)('reads the settings that it prints for %s', (service) => {
   const deployment = {
     api: ['https://a:1', 'https://b:1'],
