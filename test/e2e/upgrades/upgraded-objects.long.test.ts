@@ -138,23 +138,23 @@ requireTools(['qemu-io', 'nbdcopy'])('data of version 0.3.0', () => {
 
   daemonTest('stays readable for it while the index moves between the versions', async () => {
     const { cluster, service, previous } = await startPrevious(3);
-    const restart = async (node: string) => {
-      await cluster.terminate(node);
+    const start = async (node: string) => {
       cluster.launcher = node === 'n1' ? LAUNCHER : previous;
       await cluster.start(node);
       cluster.launcher = LAUNCHER;
       await cluster.ready(node);
     };
     const [atNew, atOld] = [requester(service, 0), requester(service, 1)];
-    await restart('n1');
+    await cluster.terminate('n1');
+    await atOld('HEAD', 'box');
+    await start('n1');
     for (const [round, wantsNew] of [true, false, true].entries()) {
-      await eventually('a node of the other version owns the index', async () => {
-        await (wantsNew ? atNew : atOld)('HEAD', 'box');
-        const owner = indexOwner(cluster)!;
-        if ((owner === 'n1') === wantsNew) return true;
-        await restart(owner);
-        return false;
-      });
+      // The node that gets the next request acquires an index without an owner.
+      const owner = indexOwner(cluster)!;
+      await cluster.terminate(owner);
+      await (wantsNew ? atNew : atOld)('HEAD', 'box');
+      await start(owner);
+      expect(indexOwner(cluster) === 'n1', 'a node of the other version owns the index').toBe(wantsNew);
       expect((await atNew('PUT', `box/image${round}`, IMAGE)).status).toBe(201);
       expect((await atOld('POST', `box/image${round}`, undefined, { 'x-object-meta-a': 'b' })).status).toBe(202);
       expect((await atNew('GET', 'box/image0?hashmap&format=json')).status).toBe(501);
