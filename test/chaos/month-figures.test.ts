@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { drawChart } from '../../chaos/process/month/figures/chart.ts';
 import { type DayRecord, FIGURE_NAMES, type FigureName, findGrowth } from '../../chaos/process/month/figures/series.ts';
 
-const FIXED: FigureName[] = ['raftFiles', 'journals', 'diskCaches'];
+const FIXED: FigureName[] = ['raftFiles', 'longestJournal', 'diskCaches'];
 
 /** All other figures are constant. A null is a day without a measurement. */
 function monthWith(name: FigureName, valueOn: (day: number) => number | null): DayRecord[] {
@@ -35,7 +35,7 @@ it.each([
 
 it.each([
   ['raftFiles', 36 << 20],
-  ['journals', 192 << 10],
+  ['longestJournal', 96 << 10],
   ['diskCaches', 48 << 20],
 ] as const)('limits %s to %i bytes', (name, limit) => {
   expect(findGrowth(monthWith(name, (day) => (day === 30 ? limit : 100)))).toEqual([]);
@@ -47,7 +47,7 @@ it('ignores the days before the retention is reached', () => {
 });
 
 it.each([null, 0, Number.NaN, Number.POSITIVE_INFINITY])('takes %s for an unknown figure, which fails', (value) => {
-  for (const name of ['space', 'journals'] as const)
+  for (const name of ['space', 'longestJournal'] as const)
     for (const unknownDay of [15, 30]) {
       const records = monthWith(name, (day) => (day === unknownDay ? value : 100));
       expect(findGrowth(records)).toEqual([expect.stringContaining('unknown')]);

@@ -31,7 +31,7 @@ const LINE_HEIGHT = 17;
 const LEGEND = [
   `Horizontal axis: the day of the month. Top right: day ${LAST_DAY} over day ${BASE_DAY}.`,
   `Dashed: the limit of ${MAX_RATIO} times day ${BASE_DAY}. It is ${MAX_HEAP_RATIO} for the live heap, and ${MAX_MALLOC_RATIO} for malloc.`,
-  'The LevelDB files, the journals and the disk caches have a fixed limit.',
+  'The LevelDB files, the longest journal and the disk caches have a fixed limit.',
 ];
 
 export function drawChart(records: readonly DayRecord[]): string {

@@ -30,8 +30,9 @@ const TABLE = {
   // LevelDB drops dead records after four write buffers of 4 MiB. `raftLog` and `registry` have the live ones.
   raftFiles: { title: 'LevelDB files', column: 'leveldb', isBytes: true, limit: 3 * (12 << 20) },
   nodeFiles: { title: 'Other files of the nodes', column: 'node-files', isBytes: true },
-  // The object index adds up to 50 KiB on some days, depending on the time of its last checkpoint.
-  journals: { title: 'Journals', column: 'journals', isBytes: true, limit: 192 << 10 },
+  // On some days, the object index's journal has up to 50 KiB, depending on the time of its last checkpoint.
+  longestJournal: { title: 'Longest journal', column: 'longest-journal', isBytes: true, limit: 96 << 10 },
+  journals: { title: 'Other journals', column: 'journals', isBytes: true },
   memory: { title: 'Memory, all nodes', column: 'memory', isBytes: true },
   oldestMemory: { title: 'Memory, oldest node', column: 'oldest-memory', isBytes: true },
   liveHeap: { title: 'Live heap, oldest node', column: 'heap', isBytes: true, ratio: MAX_HEAP_RATIO },

@@ -26,7 +26,7 @@ export function measureStore(config: NodeConfig, liveBytes: number): Promise<Mea
   });
 }
 
-/** The longest journal is a part of its own, because one volume or the object index may outweigh all others. */
+/** The longest journal is a figure of its own, because one volume or the object index may outweigh all others. */
 export function measureJournals(config: NodeConfig): Promise<Measurements> {
   return withClient(config, async (client) => {
     const segments = (await listPool(client, MAPS_POOL)).filter((name) => name.startsWith('journal.'));
@@ -37,7 +37,7 @@ export function measureJournals(config: NodeConfig): Promise<Measurements> {
       sizes.push([`log ${log}`, (await storedBytes(client, JOURNAL, log!, segment!)) ?? 0]);
     });
     const logs = Object.entries(sumBy(sizes)).sort((a, b) => b[1] - a[1]);
-    return { journals: sumBy(logs.map(([log, bytes], rank) => [rank === 0 ? log : 'other logs', bytes])) };
+    return { longestJournal: sumBy(logs.slice(0, 1)), journals: sumBy(logs.slice(1)) };
   });
 }
 
