@@ -14,6 +14,7 @@ import { type Fleet, type FleetContext, SNAPSHOTS, WITH_BACKUPS, WITH_SNAPSHOTS 
 const VERIFY_DAYS = 4;
 /** The leader removes the snapshots of a killed backup within two sweeps. */
 const SWEPT_MS = 30_000;
+const PRUNE_MS = 30_000;
 
 /** One successful run, and the states of the busy disks meanwhile. */
 interface Capture {
@@ -69,10 +70,11 @@ export class Schedules {
     );
     this.backedUpStates = states;
     const { clusterId } = loadConfig(nodePaths(cluster.directory, STEADY_NODE).config);
+    const maxBackups = plan.keptBackups + ((await this.awaitPrune(diskBackups.name)) ? 0 : 1);
     const all = await request('listBackups', { query: { target, volume: disk.name } });
     // The standby's own backups from the switch stay.
     const backups = all.backups.filter((backup) => backup.clusterId === clusterId);
-    if (backups.length < Math.min(day, plan.keptBackups) || backups.length > plan.keptBackups)
+    if (backups.length < Math.min(day, plan.keptBackups) || backups.length > maxBackups)
       violation('state', `${disk.name} has ${backups.length} backups`);
     const name = `${disk.name}-restored`;
     await request('restoreBackup', { body: { target, id: backups.at(-1)!.id, name } });
@@ -127,6 +129,16 @@ export class Schedules {
     await this.verifySnapshots();
     this.snapshots.length = 0;
     this.fleet.template = null;
+  }
+
+  /**
+   * A run that a standby follows waits only briefly for its prune. Returns false if the prune does not end, because a
+   * fault has interrupted it. The next run then repeats it.
+   */
+  private async awaitPrune(name: string): Promise<boolean> {
+    const deadlineMs = performance.now() + PRUNE_MS;
+    const hasEnded = async () => (await this.month.request('scheduleInfo', { name })).unfinishedSweep === undefined;
+    return poll(hasEnded, (isOver) => isOver || performance.now() > deadlineMs);
   }
 
   private async verifySnapshots(): Promise<void> {
