@@ -7,7 +7,7 @@ const HOST: Symptoms = { code: 'node-down', subjects: ['n2'], consequences: ['no
 
 afterEach(() => void vi.useRealTimers());
 
-/** The findings during the fault, after it and in the evening, each a code with its subjects. */
+/** The findings during the fault, after it and in the evening, each a code with its subjects, and maybe a message. */
 type Day = [string[], string[], string[]];
 
 async function violationsOf(day: Day): Promise<string> {
@@ -24,8 +24,8 @@ async function violationsOf(day: Day): Promise<string> {
   checker.announce(HOST);
   for (const [place, step] of (['expectNamed', 'expectCleared', 'expectHealthy'] as const).entries()) {
     findings = day[place]!.map((text) => {
-      const [code, ...names] = text.split(' ');
-      return { code, affected: names.map((name) => ({ name })) };
+      const [code, ...names] = text.split('. ')[0]!.split(' ');
+      return { code, message: text, affected: names.map((name) => ({ name })) };
     });
     await Promise.all([checker[step](HOST), vi.runAllTimersAsync()]);
   }
@@ -34,6 +34,13 @@ async function violationsOf(day: Day): Promise<string> {
 
 it('accepts a fault with its consequences', async () => {
   expect(await violationsOf([['node-down n2', 'no-leader'], ['gc-failing'], ['front-outdated n1']])).toBe('');
+});
+
+it('accepts a slow cache disk, but no other fault of a cache', async () => {
+  const withCause = (cause: string) =>
+    violationsOf([['node-down n2'], [], [`disk-cache-failing n1. Cause: ${cause}.`]]);
+  expect(await withCause('its disk is slower than the store')).toBe('');
+  expect(await withCause('a checksum is wrong')).toContain('reports disk-cache-failing without a cause');
 });
 
 it.each<[string, Day]>([

@@ -31,6 +31,9 @@ export interface Symptoms {
 
 const namesOf = ({ affected }: HealthFinding) => affected.map(({ name }) => name).sort();
 const isAmong = (codes: readonly string[], { code }: HealthFinding) => codes.includes(code);
+/** The caches share one disk with all else on the machine, so another test's writes can make this finding true. */
+const isSlowCacheDisk = ({ code, message }: HealthFinding) =>
+  code === 'disk-cache-failing' && message.endsWith('Cause: its disk is slower than the store.');
 
 function explains({ code, subjects, consequences, aftermath }: Symptoms, finding: HealthFinding): boolean {
   if (!isAmong([code, ...consequences, ...aftermath], finding)) return false;
@@ -116,7 +119,7 @@ export class HealthChecker {
     }
     this.month.count('healthChecks');
     const isTrue = this.truth();
-    const findings = response.findings.filter((finding) => !this.isLeftOver(finding));
+    const findings = response.findings.filter((finding) => !this.isLeftOver(finding) && !isSlowCacheDisk(finding));
     for (const finding of findings)
       if (!wasTrue(finding) && !isTrue(finding))
         this.report(finding.code, `${node} reports ${finding.code} without a cause: ${finding.message}`);
