@@ -28,7 +28,7 @@ export const FAST = without(files('**/*'), files('**/*.{system,long}'));
 
 /** Only Vite's module runner can replace a module or its exports, and load TSX. */
 const NEEDS_VITE = /vi\.(?:mock|doMock)\(|import \* as (\w+) .*spyOn\(\1,|from '[^']+\.tsx'/s;
-/** Fake timers would also count and run the timers that an earlier file's libraries still set. */
+/** Fake timers would also count and run the timers that work from an earlier file still sets. */
 const MEASURES_PROCESS = /memoryUsage|getActiveResources|setFlagsFrom|useFakeTimers/;
 
 /** An isolated file runs in a process of its own, under Vite's module runner and with V8's default flags. */
