@@ -6,7 +6,7 @@ import { expect } from 'vitest';
 import { filesUrl, gatewayUrl } from '../../../src/daemon/announced.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
-import { see, submit } from '../../gateway/files/controls.ts';
+import { createBucket, see } from '../../gateway/files/controls.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openPage, shareBrowser } from '../support/browser.ts';
 import { startCluster } from '../support/cluster.ts';
@@ -59,8 +59,7 @@ requireTools(['chromium'])('a login proxy', () => {
 
     const gatewayOrigin = gatewayUrl(config.objects)!;
     const page = await openFiles(browser(), files.origin, { user: 'demo:admin', key, gatewayOrigin, context });
-    await page.getByRole('button', { name: 'New bucket' }).first().click();
-    await submit(page, 'Name', 'box');
+    await createBucket(page, 'box');
     await pick(page, writeLocalFiles({ 'a.txt': 'text' })('a.txt'));
     await finishUploads(page, '1 file uploaded');
     expect([...admin.refused, ...files.refused]).toEqual([]);

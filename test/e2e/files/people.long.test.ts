@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import { filesUrl, gatewayUrl } from '../../../src/daemon/announced.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { cli } from '../../gateway/cli/run.ts';
-import { press, see, seeGone, snippetOf, submit } from '../../gateway/files/controls.ts';
+import { createBucket, press, see, seeGone, snippetOf, submit } from '../../gateway/files/controls.ts';
 import { startProvider } from '../../support/oidc-provider.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openPage, shareBrowser } from '../support/browser.ts';
@@ -44,8 +44,7 @@ requireTools(['chromium'])('people on the files page', () => {
     const [anna, ben] = [await signOn('anna', 'Anna <b>Weber</b>'), await signOn('ben', 'Ben Okafor')];
     expect(await anna.getByText('1,000,000').count()).toBe(0);
 
-    await anna.getByRole('button', { name: 'New bucket' }).first().click();
-    await submit(anna, 'Name', 'work');
+    await createBucket(anna, 'work');
     await anna.getByRole('button', { name: 'New folder' }).first().click();
     await submit(anna, 'Name', 'plans');
     await press(anna, 'Actions for plans', 'Share…');

@@ -11,7 +11,7 @@ import { loadConfig } from '../../../src/daemon/config.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { prepareDirectory } from '../../../src/setup/local/directory.ts';
-import { press, see, snippetOf, submit } from '../../gateway/files/controls.ts';
+import { createBucket, press, see, snippetOf, submit } from '../../gateway/files/controls.ts';
 import { CLIENT, startProvider } from '../../support/oidc-provider.ts';
 import { requireTools } from '../../support/tools.ts';
 import { openPage, shareBrowser } from '../support/browser.ts';
@@ -67,8 +67,7 @@ requireTools(['chromium', 'qemu-io'])('the files page with single sign-on', () =
     // The cluster has no user yet.
     const anna = await openPage(browser(), pageUrls[0]!, {}, origins);
     await signOn(anna, 'anna');
-    await anna.getByRole('button', { name: 'New bucket' }).first().click();
-    await submit(anna, 'Name', 'images');
+    await createBucket(anna, 'images');
     await pick(anna, writeLocalFiles({ 'debian.raw': image })('debian.raw'));
     await finishUploads(anna, '1 file uploaded');
     await see(anna, /of 50 GiB/);

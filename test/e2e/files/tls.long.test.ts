@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { loadConfig } from '../../../src/daemon/config.ts';
-import { press, see, submit } from '../../gateway/files/controls.ts';
+import { createBucket, press, see } from '../../gateway/files/controls.ts';
 import { NEW_BROWSER_CERTIFICATE } from '../../sockets/certificate.ts';
 import { startProvider } from '../../support/oidc-provider.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -57,8 +57,7 @@ requireTools(['chromium', 'openssl'])('the files page over TLS', () => {
     await press(page, 'Continue with Example ID');
     await page.getByLabel('Subject').fill('anna');
     await press(page, 'Continue');
-    await page.getByRole('button', { name: 'New bucket' }).first().click();
-    await submit(page, 'Name', 'videos');
+    await createBucket(page, 'videos');
     await pick(page, writeLocalFiles({ 'a.webm': video })('a.webm'));
     await finishUploads(page, '1 file uploaded');
     await press(page, 'a.webm');

@@ -17,6 +17,13 @@ export async function submit(page: Page, label: string, text: string): Promise<v
   await page.keyboard.press('Enter');
 }
 
+/** Waits for the bucket's page, because the list of buckets has upload buttons too. */
+export async function createBucket(page: Page, name: string): Promise<void> {
+  await page.getByRole('button', { name: 'New bucket' }).first().click();
+  await submit(page, 'Name', name);
+  await page.getByRole('button', { name: 'New folder' }).first().waitFor();
+}
+
 /** Returns the text beside the button "Copy LABEL". */
 export const snippetOf = (page: Page, label: string): Promise<string> =>
   page

@@ -66,6 +66,16 @@ requireTools(['chromium'])('uploads in Chromium', () => {
     expect([headers['content-type'], headers['cache-control']]).toEqual(['text/plain', undefined]);
   });
 
+  it('take the chosen file although the page has changed while the chooser was open', async () => {
+    const { page, read } = await setUp();
+    const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(page, 'Upload files').click()]);
+    await page.getByRole('link', { name: 'Disk images' }).click();
+    await page.getByText('No images').waitFor();
+    await chooser.setFiles(writeLocalFiles({ 'a.txt': 'text' })('a.txt'));
+    await finishUploads(page, '1 file uploaded', 10_000);
+    expect(String(await read('a.txt'))).toBe('text');
+  });
+
   it('show what a closed tab has left, and release it', SLOW, async () => {
     const { site, page, read } = await setUp({ 'disk.raw': 'old' });
     const { held, release } = holdBlocks(site);

@@ -40,11 +40,12 @@ export function UploadButton({ text, folder, picksFolder = false, prepare }: Upl
     input.current!.webkitdirectory = picksFolder;
     input.current!.click();
   };
-  const start = () => {
-    const sources = [...input.current!.files!].map(pickedSource);
+  // The button may be gone by the time that the user has chosen, and its reference with it.
+  const start = ({ currentTarget: chooser }: { currentTarget: HTMLInputElement }) => {
+    const sources = [...chooser.files!].map(pickedSource);
     void startUploads(folder, prepared(sources, prepare));
     // Otherwise the same choice would not be a change.
-    input.current!.value = '';
+    chooser.value = '';
   };
   return (
     <>
