@@ -8,8 +8,6 @@ import { eventually } from '../../e2e/support/wait.ts';
 import { requireTools } from '../../support/tools.ts';
 import { startSite } from './site.ts';
 
-const PICKER = '//input[@type="file" and @multiple]';
-
 requireTools(FIREFOX_TOOLS)('the files page in Firefox', () => {
   it('signs in, uploads, replaces and downloads, and refuses a changed file', { timeout: 600_000 }, async () => {
     const site = await startSite();
@@ -22,11 +20,15 @@ requireTools(FIREFOX_TOOLS)('the files page in Firefox', () => {
       grown: randomBytes(2 << 20),
     });
     const firefox = await openFirefox(`${site.origin}/#/files/demo/box`, [site.origin, site.gatewayOrigin]);
+    const upload = async (...names: string[]) => {
+      await firefox.click('//button[.="Upload files"]');
+      await firefox.setFiles('//input[@type="file"]', names.map(path));
+    };
     await firefox.type('//input[@name="user"]', 'demo:anna');
     await firefox.type('//input[@name="key"]', site.keys['demo:anna']!);
     await firefox.click('//button[@type="submit"]');
 
-    await firefox.setFiles(PICKER, ['disk.raw', 'notes.txt'].map(path));
+    await upload('disk.raw', 'notes.txt');
     await firefox.click('//button[.="Replace"]');
     await firefox.find('//h2[.="2 files uploaded"]');
     await firefox.click('//button[@aria-label="Close uploads"]');
@@ -50,7 +52,7 @@ requireTools(FIREFOX_TOOLS)('the files page in Firefox', () => {
       if (method === 'HEAD' && url.includes('/grown')) writeFileSync(path('grown'), randomBytes(3 << 20));
       return handle();
     });
-    await firefox.setFiles(PICKER, ['edited', 'grown'].map(path));
+    await upload('edited', 'grown');
     await firefox.find('//h2[contains(., "files uploaded")]');
     expect(await site.names()).toEqual(['disk.raw', 'notes.txt']);
     await firefox.find('(//p[starts-with(., "The file has changed")])[2]');

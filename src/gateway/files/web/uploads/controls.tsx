@@ -1,12 +1,13 @@
 /** The ways to start an upload. */
 import { useSignal } from '@preact/signals';
-import { useLayoutEffect, useRef } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
 import { Button, Icon, StrongName } from '../../../web/ui.ts';
 import { folderAt, markTarget } from '../drop-targets.ts';
 import { baseName, displayName, keyOf, type Place, parentOf } from '../places.ts';
 import { FolderReaders } from '../sharing/readers.tsx';
+import { choose } from './chooser.ts';
 import type { Source } from './queue.ts';
-import { droppedSources, pickedSource } from './sources.ts';
+import { droppedSources } from './sources.ts';
 import { startUploads } from './state.ts';
 
 interface Destination {
@@ -35,36 +36,24 @@ interface UploadButtonProps extends Destination {
 }
 
 export function UploadButton({ text, folder, picksFolder = false, prepare }: UploadButtonProps) {
-  const input = useRef<HTMLInputElement>(null);
-  const open = () => {
-    input.current!.webkitdirectory = picksFolder;
-    input.current!.click();
-  };
-  // The button may be gone by the time that the user has chosen, and its reference with it.
-  const start = ({ currentTarget: chooser }: { currentTarget: HTMLInputElement }) => {
-    const sources = [...chooser.files!].map(pickedSource);
-    void startUploads(folder, prepared(sources, prepare));
-    // Otherwise the same choice would not be a change.
-    chooser.value = '';
-  };
+  const start = (sources: Source[]) => void startUploads(folder, prepared(sources, prepare));
   return (
-    <>
-      <Button kind={picksFolder ? undefined : 'primary'} icon="upload" onClick={open}>
-        {text}
-      </Button>
-      <input ref={input} type="file" multiple={!picksFolder} hidden onChange={start} />
-    </>
+    <Button
+      kind={picksFolder ? undefined : 'primary'}
+      icon="upload"
+      onClick={() => choose(picksFolder ? 'folder' : 'files', start)}
+    >
+      {text}
+    </Button>
   );
 }
 
 /** The chosen file takes the name of the existing one, whatever its own is. The queue asks before it replaces. */
 export function uploadNewVersion(file: Place): void {
-  const input = Object.assign(document.createElement('input'), { type: 'file' });
-  input.addEventListener('change', () => {
-    const sources = [...input.files!].map((each) => ({ ...pickedSource(each), path: baseName(file) }));
-    void startUploads(parentOf(file), sources);
+  choose('file', (sources) => {
+    const renamed = sources.map((source) => ({ ...source, path: baseName(file) }));
+    void startUploads(parentOf(file), renamed);
   });
-  input.click();
 }
 
 const hasFiles = (event: DragEvent) => event.dataTransfer?.types.includes('Files') === true;
