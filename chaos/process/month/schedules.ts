@@ -61,7 +61,8 @@ export class Schedules {
 
   /** Also restores one of the new backups, and compares it. */
   async backUpDisks(repaired = Promise.resolve()): Promise<void> {
-    const { request, cluster, day, diskBackups, plan, violation } = this.month;
+    const { request, cluster, day, diskBackups, faults, plan, violation } = this.month;
+    const startedMs = performance.now();
     const { target } = diskBackups;
     const disk = this.fleet.busy[day % this.fleet.busy.length]!;
     // A fault of the target starts runs of its own.
@@ -70,7 +71,9 @@ export class Schedules {
     );
     this.backedUpStates = states;
     const { clusterId } = loadConfig(nodePaths(cluster.directory, STEADY_NODE).config);
-    const maxBackups = plan.keptBackups + ((await this.awaitPrune(diskBackups.name)) ? 0 : 1);
+    // The next run repeats a prune that a fault has interrupted.
+    const isPruneInterrupted = !(await this.awaitPrune(diskBackups.name)) && faults.since(startedMs).length > 0;
+    const maxBackups = plan.keptBackups + (isPruneInterrupted ? 1 : 0);
     const all = await request('listBackups', { query: { target, volume: disk.name } });
     // The standby's own backups from the switch stay.
     const backups = all.backups.filter((backup) => backup.clusterId === clusterId);
@@ -131,10 +134,7 @@ export class Schedules {
     this.fleet.template = null;
   }
 
-  /**
-   * A run that a standby follows waits only briefly for its prune. Returns false if the prune does not end, because a
-   * fault has interrupted it. The next run then repeats it.
-   */
+  /** A run that a standby follows waits only briefly for its prune. Returns false if the prune does not end in time. */
   private async awaitPrune(name: string): Promise<boolean> {
     const deadlineMs = performance.now() + PRUNE_MS;
     const hasEnded = async () => (await this.month.request('scheduleInfo', { name })).unfinishedSweep === undefined;
