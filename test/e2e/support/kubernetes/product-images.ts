@@ -14,7 +14,8 @@ import { imagesDirectory } from './images.ts';
 
 /** For `requireTools`, in addition to `HOST_TOOLS`. */
 export const PRODUCT_IMAGE_TOOLS = [...PACKAGE_TOOLS, 'docker'];
-export const PRODUCT_REPOSITORY = 'localhost/archipelago';
+/** Test files that run at once share Docker, and would remove each other's tags. */
+export const PRODUCT_REPOSITORY = `localhost/archipelago-${randomUUID()}`;
 
 const DOCKERFILE = resolve(import.meta.dirname, '../../../../debian/Dockerfile');
 
