@@ -85,6 +85,9 @@ itRunsClean(MODEL, [700_353_755], 3);
 // A drained node acquired the object index, because the other node had not applied its adoption yet.
 itRunsClean(MODEL, [35], 4);
 
+// The recovered log has the rename of a volume, but not the departure of its guest.
+itRunsClean(MODEL, [887_223_601]);
+
 itCatchesBugsAtRecordedSeeds(MODEL);
 
 longOnly(it)('a failure is reported with the few steps that lead to it', async () => {

@@ -1,4 +1,5 @@
 /** The loss of the majority or of all nodes, the recovery, clients that attach before `gc adopt`, and the adoption. */
+import { reservedNamesOf } from '../../../../src/registry/index.ts';
 import { checkEverything, checkRegistry } from '../checks.ts';
 import { recoverNode, restoreCluster } from '../cluster/recovery.ts';
 import type { RegistryState } from '../cluster/registry-log.ts';
@@ -7,6 +8,7 @@ import type { Operation, Run } from '../run.ts';
 import { adopt, finishRecovery, interruptAdoption, removeIncompleteBases } from './adoption.ts';
 import { collect, wait } from './maintenance.ts';
 import { download, upload } from './objects.ts';
+import { endStoreFaults } from './store-faults.ts';
 import { damageStoredBackups, keepStoredBackups, newestStoredState } from './stored-backups.ts';
 import { checkClosedAccounts, noteLostUsers, purgeAccount } from './users.ts';
 import { read, write } from './volumes.ts';
@@ -87,6 +89,7 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
   noteLostUsers(run, [recovered, newest], hadStoredBackup && stored !== null, hasOnlyFile ? recovered : null);
 
   discardFilesAfter(run, newest);
+  await releaseFormerNames(run);
   await finishRecovery(run, rollback);
   await removeIncompleteBases(run, lostState, isNewer(intact.state, newest));
   await run.succeed(cluster.start(cluster.newName()));
@@ -104,6 +107,16 @@ function isNewer(one: RegistryState | null, other: RegistryState | null): one is
 /** The operator discards the backup files of a history that the cluster has abandoned. */
 function discardFilesAfter(run: Run, { position }: RegistryState): void {
   run.backupFiles = run.backupFiles.filter(({ state }) => state.position <= position);
+}
+
+/** The recovered state can lack the departure of a guest. The operator then declares that the guest has stopped. */
+async function releaseFormerNames(run: Run): Promise<void> {
+  for (const { id, name } of run.model.disks.values()) {
+    if (reservedNamesOf(run.registry.byId(id)!).length === 0) continue;
+    await endStoreFaults(run);
+    run.note('disconnect', name);
+    await run.succeed(run.anyNode().admin.request('disconnectClients', { name, body: { client: null } }));
+  }
 }
 
 async function attachClients(run: Run, { attached }: Rollback): Promise<void> {
