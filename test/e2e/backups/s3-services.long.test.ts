@@ -92,10 +92,11 @@ async function freeFullBucket(service: S3Service): Promise<void> {
   // The bucket has 18 MiB.
   await service.setQuota('limited', 16 * MIB);
   await waitUntilFull(true);
+  await followFullBucket(service, target, name);
   const { failures, pruned } = await run();
   expect([new Set(failures.map(({ error }) => error.code)), pruned]).toEqual([new Set(['no-space']), 0]);
-  await followFullBucket(service, target, name);
 
+  // The leader would repeat the failed run after 30 seconds.
   await api('updateSchedule', { name, body: { keep: 1 } });
   expect((await run()).pruned).toBeGreaterThanOrEqual(2);
   await service.compact?.();
