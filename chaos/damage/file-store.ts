@@ -38,8 +38,8 @@ export class SweptFiles implements SweptStore {
     const { directory, running } = this;
     if (mustExist) await checkFileStore(directory, CLUSTER_ID);
     const options = { directory, clusterId: CLUSTER_ID, clock: STOPPED_CLOCK, sharedDirectory: false, files };
-    const { readStatusRecord, removeStatusRecord, writeStatusRecord, incarnation, beginIncarnation, keys } =
-      await openFileStore({ ...options, key: this.key });
+    const opened = await openFileStore({ ...options, key: this.key });
+    const { readStatusRecord, removeStatusRecord, writeStatusRecord, incarnation, beginIncarnation, keys } = opened;
     const process = thisProcess(`boot ${this.boots}`);
     const store = storeIn(options, {
       bootId: process.bootId,
@@ -49,7 +49,9 @@ export class SweptFiles implements SweptStore {
     });
     const closeStore = store.close.bind(store);
     running.add(process.store);
-    const close = () => closeStore().finally(() => running.delete(process.store));
+    const close = async () => {
+      await Promise.all([closeStore(), opened.close()]).finally(() => running.delete(process.store));
+    };
     const driver = Object.assign(store, {
       readStatusRecord,
       removeStatusRecord,
