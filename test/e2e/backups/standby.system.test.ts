@@ -62,7 +62,9 @@ daemonTest('follows, is promoted without its target, and fails back without loss
 
   await change(primary, 2 * MIB);
   const diverged = await hashes(primary);
+  const lostGuest = await NbdClient.connect(primary.cluster.uri('db-log', 'n1'));
   await primary.cluster.killAll();
+  await lostGuest.close();
   renameSync(target.target, `${target.target}-away`);
   await type('Take over after a disaster', async (command, result: Promotion) => {
     if (!command.includes('promote')) return;
@@ -101,6 +103,8 @@ daemonTest('follows, is promoted without its target, and fails back without loss
   await expect.poll(primary.findings, SOON).toContain('schedule-superseded');
   await guest.close();
   await expect.poll(primary.findings, SOON).not.toContain('schedule-superseded');
+  // The lost guest ran in this process, so the node still expects it to reconnect, and reserves its name.
+  for (const name of NAMES) await primary.cluster.json('volume', 'disconnect', name);
 
   await change(standby, 4 * MIB);
   const latest = await hashes(standby);

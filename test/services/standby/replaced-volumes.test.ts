@@ -110,6 +110,22 @@ it('refuses each change of the data, also after a rename and without the label, 
   expect(await promote()).toMatchObject({ ok: true, replacedVolumes: [] });
 });
 
+it('leaves its name to a guest that may reconnect, until the promotion is repeated with force', async () => {
+  const { harness, request, node, promote } = failingBack();
+  const lostGuest = { id: id(1), name: 'disk', attached: false, bootId: null, event: 'lost' } as const;
+  harness.do({ type: 'noteWriters', ...node, notes: [lostGuest] });
+  expect(await promote()).toMatchObject({
+    ok: false,
+    volumes: [{ state: 'conflict', problem: expect.stringMatching(/is reserved .* --force/) }],
+  });
+  expect(harness.registry.byName('disk')).toBeNull();
+  expect(await request('promoteStandby', { body: { force: true } })).toMatchObject({
+    ok: true,
+    volumes: [{ name: 'disk', state: 'restored' }],
+    replacedVolumes: [{ id: '1', name: OLD }],
+  });
+});
+
 it('is not set aside if a client has attached since the check', () => {
   const { harness } = failingBack();
   const { epoch } = harness.volume(id(1));
