@@ -1,7 +1,8 @@
 /** A few cases of the damage sweep on the `file` store. test/e2e/soak/damage.long.test.ts runs them all. */
-import { it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { SWEEP_KEY } from '../../chaos/damage/encryption.ts';
 import { SweptFiles } from '../../chaos/damage/file-store.ts';
+import { openPaths } from '../blocker/support.ts';
 import { expectOutcomes } from './damage-outcomes.ts';
 
 /** Log 1 belongs to a volume, log 8 to the object index, and log b to the sealed volume. */
@@ -33,3 +34,14 @@ it('does so on an encrypted store too, where one damaged copy of a key slot has 
     'stopped: blocks/6/2 flipped in the middle': 'error',
     'killed: volumes/8/3/journal.2 flipped in the middle': 'error',
   }));
+
+it('closes the descriptors of a store, because the whole sweep opens thousands', async () => {
+  const files = new SweptFiles();
+  onTestFinished(() => files.dispose());
+  const descriptors = () => openPaths().filter((path) => path.includes('archipelago-damage-'));
+  const before = descriptors();
+  const store = await files.open(false);
+  expect(descriptors()).not.toEqual(before);
+  await store.close();
+  expect(descriptors()).toEqual(before);
+});
