@@ -76,7 +76,10 @@ async function freeFullBucket(service: S3Service): Promise<void> {
   const cluster = await startCluster({ nodes: 1 });
   writeFileSync(join(cluster.directory, 'n1', 'aws-credentials'), awsCredentialsFile(service), { mode: 0o600 });
   const { api, fill, write, hash } = backupsAt(cluster.admin('n1'));
-  const run = () => runSchedule(api, name);
+  // The leader repeats a failed run by itself. Such a repeat serves as well.
+  const run = () =>
+    runSchedule(api, name).catch((error) => (error.code === 'in-use' ? finishedRun(api, name) : Promise.reject(error)));
+  const listBackups = async () => (await api('listBackups', { query: { target, volume: 'disk' } })).backups;
   const waitUntilFull = (isFull: boolean) =>
     eventually(`the bucket is ${isFull ? 'full' : 'writable'}`, async () => {
       await Promise.all([service.enforceQuotas?.(), sleep(1000)]);
@@ -92,17 +95,19 @@ async function freeFullBucket(service: S3Service): Promise<void> {
   // The bucket has 18 MiB.
   await service.setQuota('limited', 16 * MIB);
   await waitUntilFull(true);
-  await followFullBucket(service, target, name);
   const { failures, pruned } = await run();
   expect([new Set(failures.map(({ error }) => error.code)), pruned]).toEqual([new Set(['no-space']), 0]);
+  await followFullBucket(service, target, name);
 
-  // The leader would repeat the failed run after 30 seconds.
   await api('updateSchedule', { name, body: { keep: 1 } });
-  expect((await run()).pruned).toBeGreaterThanOrEqual(2);
+  // A repeat that has already started has the old retention.
+  await finishedRun(api, name);
+  await run();
+  expect(await listBackups()).toHaveLength(1);
   await service.compact?.();
   await waitUntilFull(false);
   await eventually('a run has succeeded', async () => (await finishedRun(api, name)).ok || (await run()).ok);
-  const { backups } = await api('listBackups', { query: { target, volume: 'disk' } });
+  const backups = await listBackups();
   expect(backups).toHaveLength(1);
   await api('restoreBackup', { body: { id: backups[0]!.id, name: 'restored', target } });
   expect(await hash('restored')).toBe(await hash('disk'));
