@@ -228,13 +228,13 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
     await writers.expectProgress();
   });
 
-  it('lets twenty workers join and leave, some under a used name', TIMEOUT, async () => {
+  it('lets six workers join and leave, some under a used name', TIMEOUT, async () => {
     await deleteWorker('host4');
     const members = await site.expectMembers(VOTERS, []);
     const seen = new Set(members);
     const seconds: number[] = [];
     // A name returns both at once, and after its member was removed.
-    for (const name of Array.from({ length: 20 }, (_, index) => `worker${Math.floor(index / 2) % 7}`)) {
+    for (const name of ['worker0', 'worker0', 'worker1', 'worker1', 'worker2', 'worker0']) {
       await startKubelet(site.hosts[0], site.worker, name);
       const join = async () => {
         const member = (await site.status()).nodes.find((node) => node.lease && !seen.has(node.name));

@@ -14,7 +14,7 @@ import { imagesDirectory } from './images.ts';
 
 /** For `requireTools`, in addition to `HOST_TOOLS`. */
 export const PRODUCT_IMAGE_TOOLS = [...PACKAGE_TOOLS, 'docker'];
-/** Test files that run at once share Docker, and would remove each other's tags. */
+/** Each test file has its own repository, so that it removes no Docker tag of another file that runs at the same time. */
 export const PRODUCT_REPOSITORY = `localhost/archipelago-${randomUUID()}`;
 
 const DOCKERFILE = resolve(import.meta.dirname, '../../../../debian/Dockerfile');
