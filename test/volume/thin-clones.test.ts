@@ -9,6 +9,7 @@ import {
   ArchipelagoError,
   BACKUP_BASE_LABEL,
   BACKUP_SESSION_LABEL,
+  backupSnapshotName,
   DRILL_LABEL,
   type Generation,
   Prng,
@@ -17,7 +18,7 @@ import {
 } from '../../src/base/index.ts';
 import { type ObjectName, openMemoryStore, storeCall } from '../../src/blocker/index.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
-import { ClosedLogs, GcCycle, MapBuilder, PageCache } from '../../src/mapper/index.ts';
+import { ClosedLogs, GcCycle, MapBuilder, PageCache, samePage } from '../../src/mapper/index.ts';
 import { type Command, LATEST_LEVEL, type VolumeRecord } from '../../src/registry/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO } from '../../src/volume/device.ts';
 import { ClockedMergeRateLimiter, type Device, Volumes } from '../../src/volume/index.ts';
@@ -399,6 +400,33 @@ test.each([
   const before = await host.usedBytes();
   await host.wait(1);
   expect(await host.usedBytes()).toBeGreaterThanOrEqual(before + (64 - 40) * SUB);
+});
+
+test("a volume keeps the root of a backup's snapshot that has no label yet", async () => {
+  const host = await Host.withImage();
+  const name = backupSnapshotName('source', '0123456789abcdef');
+  await host.write('source', 0, 2, 40 * SUB);
+  await host.snapshot('source', name);
+  await host.wait(1);
+  expect(await host.root('source')).toEqual(host.record(name).root);
+});
+
+test('a job that is backed up at once postpones its merges only until they are overdue', async () => {
+  const host = await Host.withImage(1);
+  const keptRoots: boolean[] = [];
+  for (let night = 0; night < 9; night++) {
+    await host.write('source', 0, 2 + night, (60 - night) * SUB);
+    await host.snapshot('source', `night-${night}`);
+    host.label(`night-${night}`, { [`${BACKUP_BASE_LABEL}target`]: 'id' });
+    await host.remove(night === 0 ? 'image' : `night-${night - 1}`);
+    await host.wait(2);
+    keptRoots.push(samePage(await host.root('source'), host.record(`night-${night}`).root));
+    await host.collect();
+    // Without a merge, the objects of up to eight nights would stay.
+    expect(await host.usedBytes()).toBeLessThan(4 * BLOCK);
+  }
+  expect(keptRoots.slice(0, 3)).toEqual([true, true, false]);
+  expect(await host.changed('source')).toEqual([...Array(60).keys()]);
 });
 
 test.each([

@@ -6,7 +6,7 @@ import type { VolumeContext } from '../context.ts';
 import type { MergePolicy } from '../serving/merge.ts';
 import { type MergeSource, withoutSources } from '../serving/merge-candidates.ts';
 import { BaseUsers, type VolumeRecords } from './base-users.ts';
-import { findUnwrittenSince } from './unwritten.ts';
+import { findUnwrittenSince, isOverdue } from './unwritten.ts';
 
 /** Merges leave a tenth of the store free, or this much if that is less. */
 const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
@@ -32,7 +32,7 @@ export function createMergePolicy(
       const selected = await users.findUnshared(withoutSources(candidates, (source) => isDamaged(context, source)));
       const volume = records.get(id);
       const since = selected.length > 0 && volume ? findUnwrittenSince(records, volume, pages) : null;
-      if (since === null) return selected;
+      if (since === null || (since.kind === 'snapshot' && selected.some(isOverdue))) return selected;
       postponedFor = logOf(since);
       return [];
     },

@@ -1,14 +1,24 @@
 /**
  * `standby cleanup` and `backup restore --replace-older` compare map roots to find out whether a volume was written
- * since its last backup, its restore or its drill. A merge changes the root too, so it waits for the next write.
+ * since its last backup, its restore or its drill. A merge changes the root too, so it waits for the next write,
+ * unless it is overdue.
  */
-import { BACKUP_BASE_LABEL, BACKUP_SESSION_LABEL, DRILL_LABEL } from '../../base/index.ts';
-import { type PagedTree, samePage } from '../../mapper/index.ts';
-import type { VolumeRecord } from '../../registry/index.ts';
+import { BACKUP_SESSION_LABEL, DRILL_LABEL } from '../../base/index.ts';
+import { type PagedTree, samePage, UNITS } from '../../mapper/index.ts';
+import { isBackupBase, isBackupSnapshot, type VolumeRecord } from '../../registry/index.ts';
+import { deadUnitsOf, type MergeCandidate } from '../serving/merge-candidates.ts';
 import type { VolumeRecords } from './base-users.ts';
 
-const isOfBackup = ({ labels }: VolumeRecord) =>
-  Object.keys(labels).some((key) => key === BACKUP_SESSION_LABEL || key.startsWith(BACKUP_BASE_LABEL));
+/** Merges leave less than one block of dead units, and the writes between two backups add at most one more. */
+const OVERDUE_UNITS = 2 * UNITS;
+
+const isOfBackup = (snapshot: VolumeRecord) =>
+  isBackupSnapshot(snapshot) || isBackupBase(snapshot) || BACKUP_SESSION_LABEL in snapshot.labels;
+
+/** A short job that is backed up at once would otherwise postpone its merges again after each run. */
+export function isOverdue(candidate: MergeCandidate): boolean {
+  return deadUnitsOf(candidate) >= OVERDUE_UNITS;
+}
 
 /** Returns the volume or its backup's snapshot, whichever has recorded the current root, or null after a write. */
 export function findUnwrittenSince(records: VolumeRecords, volume: VolumeRecord, { tree }: PagedTree) {

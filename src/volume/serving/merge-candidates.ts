@@ -58,10 +58,13 @@ export function copiedUnits({ sources }: MergeCandidate): number {
   return sources.reduce((sum, { units }) => sum + units, 0);
 }
 
+export function deadUnitsOf({ sources }: MergeCandidate): number {
+  return sources.reduce((sum, { deadUnits }) => sum + deadUnits, 0);
+}
+
 /** Returns the candidates that are worth scarce space, the best first. */
 export function rankByYield(candidates: readonly MergeCandidate[]): MergeCandidate[] {
-  const yieldOf = (candidate: MergeCandidate) =>
-    candidate.sources.reduce((sum, { deadUnits }) => sum + deadUnits, 0) / copiedUnits(candidate);
+  const yieldOf = (candidate: MergeCandidate) => deadUnitsOf(candidate) / copiedUnits(candidate);
   return candidates.filter((candidate) => yieldOf(candidate) >= MIN_YIELD).sort((a, b) => yieldOf(b) - yieldOf(a));
 }
 
