@@ -59,7 +59,7 @@ export { type ExpectedLog, expectedLog, hadLog, ownersOfLog, UNKNOWN_LOG_END } f
 export { INCARNATION_RANGE, incarnationOf, wasOpenedSinceRecovery } from './recovery/recovery.ts';
 export { countSkippedIds, type StagingSource } from './recovery/restores.ts';
 export { Registry } from './registry.ts';
-export { reservedNamesOf } from './reserved-names.ts';
+export { reservedNameError, reservedNamesOf } from './reserved-names.ts';
 export { openPromotionsOf } from './schedules/promotions.ts';
 export {
   latestStartOf,

@@ -19,7 +19,7 @@ import { currentReplicas, type ReplicaRecord, refuseDoubtful, replicasOf, type S
 import type { AccountOptions } from '../accounts/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
 import { accountRestoreHandlers } from '../site/accounts.ts';
-import { giveName } from '../volumes/reserved-names.ts';
+import { giveName, refuseReservation } from '../volumes/reserved-names.ts';
 import { setAside } from '../volumes/setting-aside.ts';
 import { findSuperseded, strayWarnings, takeBack } from './failback.ts';
 import { omissionWarnings, omittedVolumesOf } from './omissions.ts';
@@ -209,7 +209,7 @@ class Promoter {
       const clients = settings.access.map(({ client }) => `'${client}'`).join(', ');
       item.warnings.push(`the NBD access of ${clients} returns; repeat any later revocation`);
     }
-    if (request.dryRun) return;
+    if (request.dryRun) return request.force ? undefined : refuseReservation(cluster, settings.name);
     const volume = {
       ...settings,
       id,

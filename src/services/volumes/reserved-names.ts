@@ -2,7 +2,7 @@
 import type { VolumeInfoView } from '../../api/admin.ts';
 import { ArchipelagoError, hasReason, retryUntil, supports } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
-import { type Registry, reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
+import { type Registry, reservedNameError, reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { endOwnership } from './ending-ownership.ts';
 
 /** How long a guest that has just stopped may still be on record. */
@@ -26,6 +26,17 @@ export async function giveName<Result>(
     else if (!(await waitUntilFree(cluster, name))) throw error;
     return command();
   }
+}
+
+/** For a dry run: throws what `giveName` would, once the name's present volume has been renamed. */
+export async function refuseReservation(cluster: ClusterAccess, name: string): Promise<void> {
+  const findHolder = () => {
+    const record = cluster.registry.byReservedName(name) ?? cluster.registry.byName(name);
+    return record?.writers?.some((writer) => writer.name === name && !writer.displaced) ? record : null;
+  };
+  await waitForDetach(cluster, () => findHolder() === null);
+  const holder = findHolder();
+  if (holder !== null) throw reservedNameError(holder, name);
 }
 
 /**

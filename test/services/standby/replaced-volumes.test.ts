@@ -114,10 +114,10 @@ it('leaves its name to a guest that may reconnect, until the promotion is repeat
   const { harness, request, node, promote } = failingBack();
   const lostGuest = { id: id(1), name: 'disk', attached: false, bootId: null, event: 'lost' } as const;
   harness.do({ type: 'noteWriters', ...node, notes: [lostGuest] });
-  expect(await promote()).toMatchObject({
-    ok: false,
-    volumes: [{ state: 'conflict', problem: expect.stringMatching(/is reserved .* --force/) }],
-  });
+  const conflict = { state: 'conflict', problem: expect.stringMatching(/is reserved .* --force/) };
+  for (const dryRun of [true, false, true])
+    expect(await promote(dryRun)).toMatchObject({ ok: false, volumes: [conflict] });
+  expect(await request('promoteStandby', { body: { dryRun: true, force: true } })).toMatchObject({ ok: true });
   expect(harness.registry.byName('disk')).toBeNull();
   expect(await request('promoteStandby', { body: { force: true } })).toMatchObject({
     ok: true,
