@@ -76,6 +76,20 @@ requireTools(['chromium'])('uploads in Chromium', () => {
     expect(String(await read('a.txt'))).toBe('text');
   });
 
+  it('ignore a file that is chosen for a user who has signed out since', async () => {
+    const { site, page } = await setUp();
+    const path = writeLocalFiles({ 'late.txt': 'late', 'own.txt': 'own' });
+    const [chooser] = await Promise.all([page.waitForEvent('filechooser'), button(page, 'Upload files').click()]);
+    await page.getByRole('button', { name: 'Sign out', includeHidden: true }).dispatchEvent('click');
+    await signIn(page, 'ops:root', site.keys['ops:root']!);
+    await page.getByRole('link', { name: 'Disk images' }).waitFor();
+    await chooser.setFiles(path('late.txt'));
+    await page.evaluate(`location.hash = '${route}'`);
+    await pick(page, path('own.txt'));
+    await finishUploads(page, '1 file uploaded', 10_000);
+    expect(await site.names()).toEqual(['own.txt']);
+  });
+
   it('show what a closed tab has left, and release it', SLOW, async () => {
     const { site, page, read } = await setUp({ 'disk.raw': 'old' });
     const { held, release } = holdBlocks(site);

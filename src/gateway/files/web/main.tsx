@@ -9,6 +9,7 @@ import { resumeSession, session, storedToken } from './session.ts';
 import { loadLabelsFrom } from './sharing/labels.ts';
 import { ResumePage, SignInPage } from './sign-in.tsx';
 import { finishSignOn, isFinishingSignOn } from './single-sign-on.ts';
+import { cancelChoice } from './uploads/chooser.ts';
 
 const user = computed(() => session.value && `${session.value.account}:${session.value.user}`);
 
@@ -22,6 +23,7 @@ function App() {
 user.subscribe(() => {
   clearToasts();
   closeDialog();
+  cancelChoice();
 });
 session.subscribe((current) => loadLabelsFrom(current && client()));
 setErrorWording(rewordError);

@@ -9,10 +9,13 @@ document.body.append(input);
 export function choose(kind: 'file' | 'files' | 'folder', onChosen: (sources: Source[]) => void): void {
   input.multiple = kind === 'files';
   input.webkitdirectory = kind === 'folder';
-  input.onchange = () => {
-    onChosen([...input.files!].map(pickedSource));
-    // Otherwise the same choice would not be a change.
-    input.value = '';
-  };
+  input.onchange = () => onChosen([...input.files!].map(pickedSource));
+  // Otherwise the same choice would not be a change.
+  input.value = '';
   input.click();
+}
+
+/** A page cannot close an open chooser, so its result is ignored instead. */
+export function cancelChoice(): void {
+  input.onchange = null;
 }
