@@ -54,14 +54,20 @@ export function isScannedByLvm(filter: string, device: string): boolean {
   return rules.find(([, , pattern]) => matchesRule(pattern!, device))?.[1] !== 'r';
 }
 
-/** LVM has its own dialect of regular expressions. Like LVM, V8's linear engine needs no backtracking for it. */
+/** Like LVM, V8's linear engine needs no backtracking. */
 function matchesRule(pattern: string, device: string): boolean {
   setFlagsFromString('--enable-experimental-regexp-engine');
   try {
-    return new RegExp(pattern, 'l').test(device);
+    return new RegExp(fromLvmDialect(pattern), 'l').test(device);
   } catch (cause) {
     throw new ArchipelagoError('invalid-argument', `cannot evaluate '${pattern}' in LVM's global_filter`, { cause });
   }
+}
+
+/** `lvmconfig` doubles each backslash. LVM has no counts such as `{3}`, and no classes such as `\d`. */
+function fromLvmDialect(pattern: string): string {
+  const translate = (token: string) => (/\\[^\Wnrt]/.test(token) ? token[1]! : `\\${token.at(-1)}`);
+  return pattern.replaceAll('\\\\', '\\').replace(/\\.|[{}]/g, translate);
 }
 
 function machineOf(settings: ReadonlyMap<string, string>): number | null {

@@ -125,8 +125,12 @@ it.each([
   ['"r|/dev/zd.*|","r|/dev/nbd.*|"', false],
   ['"a|^/dev/sda|","r/.*/"', false],
   [`"r|${'x?'.repeat(60)}/dev/nbd.*|"`, false],
+  ['"r|/dev/mapper/3[0-9a-f]{32}|","r|/dev/nbd.*|"', false],
+  ['"r|/dev/nbd[0-9]{1,3}|"', true],
+  [String.raw`"r|/dev/nbd\\d+|"`, true],
+  [String.raw`"r|\\/dev\\/nbd|"`, false],
 ])('reports whether LVM scans host devices with the filter %s', async (rules, isScanned) => {
-  program('sbin/lvmconfig', `echo 'global_filter=[${rules}]'`);
+  program('sbin/lvmconfig', `printf %s 'global_filter=[${rules}]'`);
   expect(await check()).toEqual(isScanned ? [found('warning', 'LVM scans', '', 'global_filter')] : []);
 });
 
