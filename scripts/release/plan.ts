@@ -75,7 +75,8 @@ export function planRelease(root: string, options: Options): Plan {
   if (lstatSync(output, { throwIfNoEntry: false })) problems.push(`${output} exists: remove it, or use --output`);
   attempt(() => lockedDependencies(root));
   const fingerprint = attempt(() => findSigningKey(options.key));
-  const trusted = [...(fingerprint ? [fingerprint] : []), ...(options.earlierKey ?? [])];
+  const earlierKeys = (options.earlierKey ?? []).map((each) => each.replaceAll(' ', '').toUpperCase());
+  const trusted = [...(fingerprint ? [fingerprint] : []), ...earlierKeys];
   const keptPackages = (options.keep ?? []).flatMap((each) => attempt(() => verifiedPackages(each, trusted)) ?? []);
   const names = keptPackages.map((path) => basename(path));
   for (const [index, name] of names.entries()) {

@@ -9,6 +9,9 @@ export const KEY_FILE = 'archipelago.asc';
 const MIN_VALID_DAYS = 90;
 /** OpenPGP's number for SHA-1. */
 const SHA1 = '2';
+/** OpenPGP's numbers for RSA and DSA. */
+const [RSA, DSA] = ['1', '17'];
+const MIN_RSA_BITS = 2048;
 
 const signer = (fingerprint: string) => ['--batch', '--armor', '--digest-algo=SHA512', `--local-user=${fingerprint}`];
 
@@ -32,10 +35,12 @@ function refuseUnfitKey(primary: string, signing: string): void {
   const listing = run('.', 'gpg', '--batch', '--with-colons', '--list-signatures', primary);
   const rows = listing.split('\n').map((line) => line.split(':'));
   const isOneOf = (id = '', ...fingerprints: string[]) => id !== '' && fingerprints.some((each) => each.endsWith(id));
-  for (const [type, , , , id, , expiry, ...rest] of rows) {
+  for (const [type, , bits, algorithm, id, , expiry, ...rest] of rows) {
     if (type === 'sig' && isOneOf(id, primary) && rest[8] === SHA1)
       throw new Error(`the key ${primary} has a SHA-1 self-signature, which Debian 13 refuses: create a new key`);
     const isUsed = (type === 'pub' || type === 'sub') && isOneOf(id, primary, signing);
+    if (isUsed && (algorithm === DSA || (algorithm === RSA && Number(bits) < MIN_RSA_BITS)))
+      throw new Error(`the key ${id} is too weak: create one with Ed25519, or RSA of ${MIN_RSA_BITS} bits or more`);
     if (isUsed && expiry && Number(expiry) * 1000 < Date.now() + MIN_VALID_DAYS * 86_400_000)
       throw new Error(`the key ${id} expires within ${MIN_VALID_DAYS} days: see \`gpg --quick-set-expire\``);
   }

@@ -77,6 +77,10 @@ requireTools(RELEASE_TOOLS)('npm run release', () => {
     );
     expect(await refusal(['--key=soon'])).toContain('expires within 90 days');
     expect(await refusal(['--key=weak'])).toContain('has a SHA-1 self-signature');
+    for (const algorithm of ['rsa1024', 'dsa2048']) {
+      await maintainer.run(`gpg --batch --passphrase '' --quick-generate-key ${algorithm} ${algorithm} sign 0`);
+      expect(await refusal([`--key=${algorithm}`])).toContain('is too weak');
+    }
     expect(await refusal([`--key=${expired}!`])).toContain('selects a subkey');
   });
 
@@ -104,7 +108,8 @@ requireTools(RELEASE_TOOLS)('npm run release', () => {
       sed 's/^:-/-/' "$GNUPGHOME/openpgp-revocs.d/${leaked}.rev" | gpg --batch --import
       gpg --batch --yes --delete-secret-and-public-key $(gpg --with-colons --list-keys stranger | grep ^fpr | cut -d: -f10)`);
     const releases = ['good', 'changed', 'summed', 'foreign', 'other', 'previous', 'leaked', 'missing', 'same', 'good'];
-    const args = ['--earlier-key', previous, leaked, '--keep', ...releases.map((name) => `dist/${name}`)];
+    const typed = previous.toLowerCase().replace(/..../g, '$& ');
+    const args = ['--earlier-key', typed, leaked, '--keep', ...releases.map((name) => `dist/${name}`)];
     const problems = (await refusal(args)).split('\n- ').slice(1);
     expect(problems).toEqual([
       expect.stringContaining('dist/changed: archipelago_1.2.1_all.deb does not match its checksum'),
