@@ -88,6 +88,9 @@ itRunsClean(MODEL, [35], 4);
 // The recovered log has the rename of a volume, but not the departure of its guest.
 itRunsClean(MODEL, [887_223_601]);
 
+// The lost response of an upload was a refusal for an old epoch, so its retry follows the other request.
+itRunsClean(MODEL, [2_701_060_414]);
+
 itCatchesBugsAtRecordedSeeds(MODEL);
 
 longOnly(it)('a failure is reported with the few steps that lead to it', async () => {

@@ -78,7 +78,8 @@ export interface Interruption {
    * timeout.
    */
   readonly kind: 'delay' | 'lose-response';
-  readonly meanwhile: () => Promise<void>;
+  /** `hasFailed`: the lost response was an error, so the request may take effect only with its retry. */
+  readonly meanwhile: (hasFailed: boolean) => Promise<void>;
 }
 
 export class Gateway {
@@ -148,9 +149,9 @@ export class Gateway {
     const pass = async () => JSON.parse(JSON.stringify(await this.options.route(JSON.parse(JSON.stringify(request)))));
     if (interruption === null || !(request.name === 'once' || isChange(request.name))) return pass();
     this.interruption = null;
-    if (interruption.kind === 'delay') return interruption.meanwhile().then(pass);
-    await Promise.allSettled([pass()]);
-    await interruption.meanwhile();
+    if (interruption.kind === 'delay') return interruption.meanwhile(false).then(pass);
+    const [lost] = await Promise.allSettled([pass()]);
+    await interruption.meanwhile(lost.status === 'rejected');
     throw new ArchipelagoError('timeout', 'the response of the owner was lost');
   }
 }

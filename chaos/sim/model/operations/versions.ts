@@ -118,20 +118,19 @@ async function race(run: Run): Promise<void> {
   const owner = run.registry.table()?.owner?.node;
   const killsOwner = owner !== undefined && owner !== node.name && run.random.chance(0.3);
   run.note('race of versions', `${first.event} (${kind}) with ${second.event}${killsOwner ? ` and a new owner` : ''}`);
-  let hasRaced = false;
+  let orders = [[first]];
   node.gateway.interruption = {
     kind,
-    async meanwhile() {
-      hasRaced = true;
+    async meanwhile(hasFailed) {
+      orders = [kind === 'delay' ? [second, first] : [first, second], ...(hasFailed ? [[second, first]] : [])];
       await second.send(other.gateway);
       if (killsOwner) await run.cluster.restart(owner);
     },
   };
   const outcome = await run.attempt(first.send(node.gateway), killsOwner);
   node.gateway.interruption = null;
-  const order = !hasRaced ? [first] : kind === 'delay' ? [second, first] : [first, second];
-  const after = order.reduce((before, request) => request.apply(before), history);
-  run.model.versions.histories = outcome === FAILED ? [after, second.apply(history)] : [after];
+  if (outcome === FAILED) orders.push([second]);
+  run.model.versions.histories = orders.map((order) => order.reduce((before, each) => each.apply(before), history));
   await checkVersions(run, 'exactly-once');
 }
 
