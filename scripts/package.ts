@@ -16,7 +16,7 @@ Builds archipelago_VERSION_ARCH.deb and prints its path. The drivers for OpenSta
 Debian package.
 
   --output DIRECTORY   where to put them (default: dist)
-  --version VERSION    the version of package and program, such as 0.7.0+site1 (default: that of package.json)
+  --version VERSION    the version of package and program, such as 0.8.0+site1 (default: that of package.json)
   --compression TYPE   gzip (default), xz (smallest, slow) or none (fastest)
 `;
 

@@ -14,15 +14,21 @@ const EARLIER = [
   { version: '0.4.0', commit: 'f72f27c8b6967d64e2c0b999176d99c3c574564c' },
   { version: '0.5.0', commit: '1ebcecc5a91624749fbe596b813afd5ae6c4c8dc' },
   { version: '0.6.0', commit: '8542c51fda95cef59a09ac466f8805a49ac4cf5a' },
+  { version: '0.7.0', commit: 'e8371552521b5a753697879428ecdcc6733f4658' },
 ] as const;
 
-export type EarlierLevel = 1 | 2 | 3 | 4 | 5 | 6;
+export type EarlierLevel = 1 | 2 | 3 | 4 | 5 | 6 | 7;
 /** The level of the latest release. */
 export const PREVIOUS_LEVEL = EARLIER.length;
 
 const ROOT = resolve(import.meta.dirname, '../..');
 /** Git ignores this directory, so each version is installed once per checkout. */
 const PLACE = join(ROOT, 'build/released');
+
+/** Returns true if the launcher belongs to the latest release. */
+export function isPreviousLauncher(launcher: string): boolean {
+  return launcher.startsWith(join(PLACE, EARLIER.at(-1)!.version, '/'));
+}
 
 /** Returns the root directory of the version that introduced a feature level. */
 export async function earlierVersion(level: EarlierLevel): Promise<string> {

@@ -10,7 +10,7 @@
 import { assert } from '../base/index.ts';
 
 /** The first program version that supports each level, starting at level 1. Existing entries must never change. */
-const FIRST_VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0'] as const;
+const FIRST_VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const;
 
 export const FIRST_LEVEL = 1;
 /** The highest level that this program supports. */

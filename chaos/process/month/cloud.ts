@@ -54,7 +54,7 @@ export async function createCloud(month: CloudContext, prng: Prng, atLoss: AtEnd
   await phases.require('schedules', () => schedules.create());
   await phases.require('first backup', () => schedules.backUpDisks());
   await phases.require('standby', () => startStandby(month));
-  await expectLevel(month, month.cluster.isEncrypted ? PREVIOUS_LEVEL + 1 : PREVIOUS_LEVEL);
+  await expectLevel(month, PREVIOUS_LEVEL);
   return { tenants, fleet, database, schedules, greedy };
 }
 

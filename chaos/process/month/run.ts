@@ -34,8 +34,7 @@ export async function runMonth(options: SoakOptions): Promise<SoakResult> {
   options.atEnd(() => rmSync(directory, { recursive: true, force: true }));
   options.atEnd(() => loss.run());
   const standby = await prepareCluster(options.atEnd);
-  // The previous version has no encryption. The upgrade of an encrypted site is therefore only a rolling restart.
-  const launcher = standby.isEncrypted ? LAUNCHER : join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
+  const launcher = join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
   standby.launcher = launcher;
   return new MonthRun(options, await startSite(loss.add, launcher), standby, directory).run(loss);
 }

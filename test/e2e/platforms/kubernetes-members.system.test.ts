@@ -1,4 +1,5 @@
 /** The processes of the Helm chart's pods, as hosts on loopback addresses, with a stand-in for the Kubernetes API. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,6 +9,7 @@ import { status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { LATEST_LEVEL } from '../../../src/registry/levels.ts';
 import { ownLoopback } from '../../../src/setup/local/ports.ts';
 import { block, fails, range, serveDriver } from '../../integrations/csi/driver.ts';
 import { ACCOUNT, FakeKubernetes } from '../../integrations/kubernetes/fake-api.ts';
@@ -106,7 +108,7 @@ it('lets workers join, return as new members and leave, and follows them with th
   controller();
   const [, first] = await members('voter', 'worker');
   expect(await api('clusterStatus')).toMatchObject({
-    level: 7,
+    level: LATEST_LEVEL,
     trash: expect.anything(),
     nodes: [{ role: 'voter' }, { name: expect.stringMatching(/^worker-k8s-/), mayVote: false, zone: 'zone-worker' }],
   });
