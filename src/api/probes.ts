@@ -127,5 +127,9 @@ export const nodeProbes = (z: Zod) =>
       "the first 20 on which requests of this node's clients have failed within 5 minutes",
     ),
     attachErrors: volumeErrors(z).describe('the first 20 whose last attach at this node has failed, within 5 minutes'),
+    waitingDevices: z
+      .array(z.object({ kind: z.enum(['volume', 'snapshot']), name: z.string() }))
+      .exactOptional()
+      .describe('the first 20 whose host device at this node has waited for 10 s; absent if none has; since 0.8.0'),
     certificates: z.array(certificateProbe(z)),
   });

@@ -153,7 +153,10 @@ export interface NodeStatus extends MemberStatus {
 }
 
 export interface DataProbes
-  extends Pick<NodeProbes, 'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors' | 'diskCache'> {
+  extends Pick<
+    NodeProbes,
+    'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors' | 'waitingDevices' | 'diskCache'
+  > {
   /** The peers whose data links are needed, and have no connection at the moment. */
   readonly disconnected: readonly string[];
   /** The lost connections of this process, by peer. */

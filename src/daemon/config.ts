@@ -360,7 +360,7 @@ export const nodeFileSchema = z.strictObject({
   lease: leaseSchema.prefault({}),
   ioTimeoutMs: milliseconds(1_000, 86_400_000)
     .default(300_000)
-    .describe('How long I/O waits for an owner or a quorum before it fails'),
+    .describe('How long I/O waits for an owner or a quorum before it fails. Mapped devices have no limit'),
   volume: volumeSchema.prefault({}),
   gc: gcSchema.prefault({}),
   scrub: scrubSchema.prefault({}),

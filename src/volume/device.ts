@@ -95,8 +95,8 @@ export abstract class VolumeIo {
     return false;
   }
 
-  /** For the meter: returns true if the front end would retry this I/O after `no-space`, and not report the error. */
-  waitsForSpace(): boolean {
+  /** For the meter: returns true if the front end retries this I/O instead of reporting the error. */
+  isRetriedAfter(_error: ArchipelagoError): boolean {
     return false;
   }
 

@@ -111,7 +111,7 @@ export class IoMeter {
     if (error === null) {
       this.bytes[kind]! += io.length;
       io.counters!.succeeded(kind, io.length, Math.min(elapsedMs * 1000 + 0.5, MAX_MICROSECONDS) | 0);
-    } else if (!io.isAbandoned() && !isRejection(error)) this.failed(io, kind, error.code);
+    } else if (!io.isAbandoned() && !isRejection(error)) this.failed(io, kind, error);
   }
 
   /** Records a completed store operation that started at `beganMs`. */
@@ -159,12 +159,13 @@ export class IoMeter {
     return [...failures.values()].filter(({ atMs }) => atMs > sinceMs);
   }
 
-  private failed(io: VolumeIo, kind: number, code: ErrorCode): void {
+  private failed(io: VolumeIo, kind: number, error: ArchipelagoError): void {
+    const { code } = error;
     const at = Math.max(0, (FAILURES as readonly ErrorCode[]).indexOf(code));
     this.failures[kind * FAILURES.length + at]!++;
     io.counters!.failed();
     const { id } = io.counters!;
-    if (code !== 'no-space' || !io.waitsForSpace()) this.lastFailures.set(id, { id, code, atMs: this.clock.nowMs() });
+    if (!io.isRetriedAfter(error)) this.lastFailures.set(id, { id, code, atMs: this.clock.nowMs() });
   }
 
   /** Called when every slot is in use. */

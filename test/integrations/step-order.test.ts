@@ -22,7 +22,22 @@ vi.mock('../../src/nbd/client.ts', () => ({ NbdClient: { connect: vi.fn() } }));
 vi.mock('../../src/integrations/csi/volume-ids.ts', () => ({ get: async () => ({ id: '1', hold: {} }) }));
 vi.mock('../../src/integrations/csi/capabilities.ts', () => ({ fileSystemOf: () => 'ext4' }));
 vi.mock('../../src/integrations/csi/target-mounts.ts', () => ({ unpublish: () => step('umount') }));
-vi.mock('../../src/integrations/host-device/programs.ts', () => ({ run: step, tryRun: step }));
+vi.mock('../../src/integrations/host-device/programs.ts', () => ({
+  ...{ run: step, tryRun: step },
+  tryRunUntil: (_: AbortSignal, program: string) => step(program),
+}));
+vi.mock('../../src/integrations/host-device/record.ts', () => ({
+  readRecord: async () => ({}),
+  recordDirectory: vi.fn(),
+}));
+vi.mock('../../src/integrations/host-device/write-back.ts', () => ({ writeBack: () => step('write back') }));
+vi.mock('../../src/integrations/host-shutdown/stacked-loops.ts', () => ({ loopsOn: async () => [] }));
+vi.mock('../../src/integrations/host-shutdown/stalled-devices.ts', () => ({
+  StalledDevices: class {
+    aborted = new Set();
+    during = (work: () => Promise<void>) => step('watch').then(work);
+  },
+}));
 vi.mock('../../src/integrations/host-device/private-directory.ts', () => ({ makePrivateDirectory: vi.fn() }));
 vi.mock('../../src/integrations/host-device/file-systems.ts', () => ({
   mountVolume: (_: unknown, { readOnly }: { readOnly: boolean }) => step(readOnly ? 'mount' : 'replay'),
@@ -69,8 +84,11 @@ it('formatting writes the superblock only when all other pages are durable', asy
 
 it('a shutdown syncs before any step that can hang, and again if a device stays mapped', async () => {
   const unmap = () => step('unmap').then(() => Promise.reject(new ArchipelagoError('in-use', 'the device is busy')));
-  await releaseDevices({ list: async () => [{ device: 'device' }], unmap, report: vi.fn() } as never);
-  expect(trace.join(', ')).toMatch(/^sync, terminate, umount, .*unmap, sync, sync$/);
+  const awaitUsers = () => step('await users');
+  await releaseDevices({ list: async () => [{ device: 'device' }], unmap, awaitUsers, report: vi.fn() } as never);
+  expect(trace.join(', ')).toMatch(
+    /^watch, await users, write back, terminate, umount, .*write back, unmap, sync, sync$/,
+  );
 });
 
 it('the controller replays a journal, and unmounts, before it closes the volume for its readers', async () => {

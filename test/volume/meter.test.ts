@@ -83,7 +83,7 @@ it.each(ERROR_CODES.filter((code) => code !== 'invalid-argument' && code !== 're
 it('lists no volume that was removed, or whose request waits for space', () => {
   const meter = new IoMeter(new ManualClock());
   meter.ended(begin(meter), goneError({ name: 'gone' } as VolumeRecord));
-  meter.ended(Object.assign(begin(meter), { waitsForSpace: () => true }), failure('no-space'));
+  meter.ended(Object.assign(begin(meter), { isRetriedAfter: () => true }), failure('no-space'));
   expect(meter.failedVolumes('io', 1000)).toEqual([]);
 });
 

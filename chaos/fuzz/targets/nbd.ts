@@ -92,7 +92,7 @@ async function serve(pieces: Buffer[], effects: Effects): Promise<void> {
   const { promise: closed, resolve } = Promise.withResolvers();
   const connection = new Connection({
     ...{ address: 'fuzz', pool, turns: new Turns(), defer: setImmediate, closed: resolve },
-    ...{ clock: null, handshakeTimeoutMs: 0, ioTimeoutMs: 0, shared: { heldBytes: 0 } },
+    ...{ clock: null, handshakeTimeoutMs: 0, shared: { heldBytes: 0 } },
     exports: new ClientExports(
       { attach, describe: attach, names: () => ['v'] } as unknown as DeviceDirectory,
       REGISTRY,

@@ -30,6 +30,7 @@ export const HEALTH_CODES = {
   'data-process-failing': code('Data process failing', 'critical'),
   'front-failing': code('Front failing', 'critical'),
   'node-no-lease': code('Node without a lease', 'warning'),
+  'devices-waiting': code('Mapped devices are waiting', 'critical'),
   'io-errors': code('Clients get I/O errors', 'critical'),
   'attach-failing': code('Clients cannot attach', 'critical'),
   'client-limit': code('Client limit reached', 'warning'),

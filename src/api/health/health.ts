@@ -4,6 +4,8 @@ import type { Infer, Operations, Zod } from '../operation.ts';
 import { SEVERITIES } from './codes.ts';
 
 export const MAX_AFFECTED = 20;
+export const END_DEVICE_WAIT =
+  "To end a device's wait and discard its unsynced writes, run `archipelago volume unmap --force VOLUME` on its host.";
 const MIN_MUTE_MS = 1000;
 const MAX_MUTE_DAYS = 30;
 

@@ -26,6 +26,7 @@ export type CheckName =
   | 'keyring'
   | 'sockets'
   | 'nbd'
+  | 'devices'
   | 'units'
   | 'ganeti'
   | 'openstack'

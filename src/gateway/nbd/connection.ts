@@ -15,11 +15,11 @@ import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './a
 import type { NbdBufferPool } from './buffers.ts';
 import type { ClientExports } from './client-exports.ts';
 import { ClientProbe } from './client-probe.ts';
+import { DeviceRetries } from './device-retries.ts';
 import { isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
 import { Intake } from './intake.ts';
 import { BlockStatus } from './meta-contexts.ts';
-import { NoSpaceRetries } from './no-space-retries.ts';
 import { ReplyQueue } from './replies.ts';
 import { type SharedMemory, Transmission, type TransmissionLimits } from './transmission.ts';
 
@@ -64,6 +64,12 @@ export interface MovingClient {
   readonly sizeBytes?: number;
 }
 
+export interface DeviceWait {
+  readonly id: VolumeId;
+  /** Stays the same for as long as the device waits for one request, or for its volume to be served. */
+  readonly key: string;
+}
+
 /** Takes over a client and exclusive ownership of its socket. */
 export type TakeClient = (client: MovingClient, handle: SocketHandle) => void;
 
@@ -80,8 +86,6 @@ export interface ConnectionOptions {
   readonly defer: (callback: () => void) => void;
   readonly clock: Clock | null;
   readonly handshakeTimeoutMs: number;
-  /** See `NoSpaceRetries`. */
-  readonly ioTimeoutMs: number;
   /** Called when the client is gone and its device is closed. */
   readonly closed: (connection: Connection) => void;
 }
@@ -153,6 +157,16 @@ export class Connection implements LateReader, AttachedClient {
 
   get device(): Device | null {
     return this.transmission?.device ?? null;
+  }
+
+  /** What a host device is waiting for. Null for any other client, and if it is idle or merely throttled. */
+  get deviceWait(): DeviceWait | null {
+    const { transmission, options } = this;
+    if (!this.isHostDevice || this.gone || transmission?.device.isThrottled) return null;
+    const id = transmission?.device.volumeId ?? options.exports.idOf(this.attachedAs);
+    const order = transmission?.oldestOrder;
+    if (id === null || order === null) return null;
+    return { id, key: order === undefined ? 'attach' : `${this.address} ${order}` };
   }
 
   uses(volume: { readonly id: VolumeId; readonly name: string }): boolean {
@@ -352,7 +366,7 @@ export class Connection implements LateReader, AttachedClient {
     this.log = this.log.child({ exportName: result.exportName });
     this.sizeBytes = result.device.sizeBytes;
     this.replies = new ReplyQueue(this.options.pool, this.socket, this.onSent);
-    const { clock, ioTimeoutMs } = this.options;
+    const { clock } = this.options;
     const waits = clock !== null && isHostDevice(result.exportName);
     this.probe =
       clock &&
@@ -373,9 +387,7 @@ export class Connection implements LateReader, AttachedClient {
       log: this.log,
       clock,
       probe: this.probe,
-      noSpaceRetries: waits
-        ? new NoSpaceRetries(clock, ioTimeoutMs, (request) => transmission.submitAgain(request))
-        : null,
+      retries: waits ? new DeviceRetries(clock, (request) => transmission.submitAgain(request)) : null,
       requestCompleted: () => this.requestCompleted(),
     });
     this.transmission = transmission;

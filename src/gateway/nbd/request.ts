@@ -9,7 +9,7 @@ import type { ClientProbe } from './client-probe.ts';
 interface RequestOwner {
   readonly clientGone: boolean;
   readonly probe: ClientProbe | null;
-  waitsForSpace(request: NbdRequest): boolean;
+  retriesAfter(error: ArchipelagoError): boolean;
   completed(request: NbdRequest, error: ArchipelagoError | null): void;
 }
 
@@ -23,8 +23,6 @@ export class NbdRequest extends VolumeIo {
   /** The client's cookie as two signed 32-bit halves, which need no allocation. */
   cookieHigh = 0;
   cookieLow = 0;
-  /** For a host device, the time when the request first failed with `no-space`; 0 if it has not. */
-  refusedSinceMs = 0;
   /** The referenced buffer that holds the data of a write or a prefetch, or null. */
   input: PooledBuffer | null = null;
   /** The referenced buffer from which a read's reply is sent, or null. */
@@ -62,8 +60,8 @@ export class NbdRequest extends VolumeIo {
     return this.owner.clientGone;
   }
 
-  override waitsForSpace(): boolean {
-    return this.owner.waitsForSpace(this);
+  override isRetriedAfter(error: ArchipelagoError): boolean {
+    return this.owner.retriesAfter(error);
   }
 
   override checkClient(callback: () => void): void {

@@ -17,7 +17,7 @@ import type { DeviceDirectory } from '../../volume/index.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { NbdBufferPool } from './buffers.ts';
 import { ClientExports, type ExportRegistry, TCP_PEER } from './client-exports.ts';
-import { type AttachedClient, Connection, type MovingClient, type TakeClient } from './connection.ts';
+import { type AttachedClient, Connection, type DeviceWait, type MovingClient, type TakeClient } from './connection.ts';
 import { TlsGate } from './tls-gate.ts';
 import type { TransmissionLimits } from './transmission.ts';
 import { UnresponsiveClients } from './unresponsive-clients.ts';
@@ -61,8 +61,6 @@ export interface NbdServerOptions {
    */
   readonly clock?: Clock;
   readonly handshakeTimeoutMs?: number;
-  /** How long the writes of a host device wait for free space in the store. */
-  readonly ioTimeoutMs?: number;
 }
 
 export class NbdServer {
@@ -113,6 +111,10 @@ export class NbdServer {
   /** Returns the clients that are attached or attaching to this volume or snapshot. */
   clientsOf(volume: { readonly id: VolumeId; readonly name: string }): AttachedClient[] {
     return [...this.connections].filter((connection) => connection.uses(volume));
+  }
+
+  deviceWaits(): DeviceWait[] {
+    return [...this.connections].flatMap(({ deviceWait }) => deviceWait ?? []);
   }
 
   /** Must be called when the size of a volume may have changed. */
@@ -261,7 +263,6 @@ export class NbdServer {
       defer: setImmediate,
       clock: clock ?? null,
       handshakeTimeoutMs: this.options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS,
-      ioTimeoutMs: this.options.ioTimeoutMs ?? 0,
       closed: (closed) => {
         unwatch?.();
         this.forget(closed);

@@ -8,10 +8,10 @@ import * as nbd from '../../nbd/protocol.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
 import type { ClientProbe } from './client-probe.ts';
+import { type DeviceRetries, isOutage } from './device-retries.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
 import { LogLimit } from './log-limit.ts';
 import type { BlockStatus } from './meta-contexts.ts';
-import type { NoSpaceRetries } from './no-space-retries.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 
@@ -75,7 +75,7 @@ export interface TransmissionOptions {
   readonly clock: Clock | null;
   readonly probe: ClientProbe | null;
   /** Set for a host device. */
-  readonly noSpaceRetries: NoSpaceRetries | null;
+  readonly retries: DeviceRetries | null;
   /** Called when a request has completed outside of `advance`. */
   readonly requestCompleted: () => void;
 }
@@ -107,7 +107,7 @@ export class Transmission {
   private readonly replies: ReplyQueue;
   private readonly log: Log;
   private readonly logLimit: LogLimit;
-  private readonly noSpaceRetries: NoSpaceRetries | null;
+  private readonly retries: DeviceRetries | null;
   private readonly requestCompleted: () => void;
   private bytesInFlight = 0;
   private advancing = false;
@@ -128,7 +128,7 @@ export class Transmission {
     this.replies = options.replies;
     this.log = options.log;
     this.logLimit = new LogLimit(options.clock);
-    this.noSpaceRetries = options.noSpaceRetries;
+    this.retries = options.retries;
     this.requestCompleted = options.requestCompleted;
   }
 
@@ -173,9 +173,9 @@ export class Transmission {
     return this.requestsInFlight - (this.collecting === null ? 0 : 1);
   }
 
-  /** True if the device is working on any submitted request. The others are waiting for free space in the store. */
+  /** True if the device is working on any submitted request. The others are waiting for their retry. */
   get worksOnRequests(): boolean {
-    return this.submittedRequests > (this.noSpaceRetries?.waiting ?? 0);
+    return this.submittedRequests > (this.retries?.waiting ?? 0);
   }
 
   /** True if the client's death would drop requests. After NBD_CMD_DISC, only a throttled client must wait for them. */
@@ -216,14 +216,23 @@ export class Transmission {
     return concatBytes([...requests.map((request) => request.encode()), this.intake.unserved()]);
   }
 
-  waitsForSpace(request: NbdRequest): boolean {
-    return this.noSpaceRetries?.mayRetry(request) ?? false;
+  /** The arrival order of the oldest request without a reply, or null. */
+  get oldestOrder(): number | null {
+    let oldest: number | null = null;
+    for (const { inFlight, order } of this.all) if (inFlight) oldest = Math.min(oldest ?? order, order);
+    return oldest;
+  }
+
+  retriesAfter(error: ArchipelagoError): boolean {
+    return this.retries !== null && !this.clientGone && isOutage(error);
   }
 
   completed(request: NbdRequest, error: ArchipelagoError | null): void {
     assert(request.submitted, 'a device completes each request once');
     request.submitted = false;
-    if (error?.code === 'no-space' && !this.clientGone && this.noSpaceRetries?.scheduleRetry(request)) {
+    if (error !== null && this.retriesAfter(error)) {
+      this.logWait(error);
+      this.retries?.schedule(request);
       // A closing connection must not wait for this request.
       this.requestCompleted();
       return;
@@ -237,7 +246,7 @@ export class Transmission {
     if (!this.advancing) this.requestCompleted();
   }
 
-  /** Resubmits a request that failed with `no-space`. */
+  /** Resubmits a request that failed in an outage. */
   submitAgain(request: NbdRequest): void {
     // The client is disconnected without a reply, and will resend the request.
     if (this.clientGone || this.stopping) {
@@ -293,7 +302,7 @@ export class Transmission {
     request.length = length;
     request.fua = (flags & nbd.CMD_FLAG_FUA) !== 0;
     // A host device sends TRIM for writes of zeroes too, because the loop driver punches a hole for both.
-    request.isDiscard = command === nbd.CMD_TRIM && this.noSpaceRetries === null;
+    request.isDiscard = command === nbd.CMD_TRIM && this.retries === null;
     this.start(request, flags);
     return true;
   }
@@ -438,6 +447,10 @@ export class Transmission {
     this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + payload.length);
   }
 
+  private logWait({ code, message }: ArchipelagoError): void {
+    if (this.retries?.isLogDue()) this.log.warn({ code, reason: message }, 'the requests of a host device wait');
+  }
+
   private fail(request: NbdRequest, error: ArchipelagoError): void {
     if (this.logLimit.admit()) {
       const { command, offset, length } = request;
@@ -564,7 +577,6 @@ export class Transmission {
       request.input = null;
     }
     request.data = EMPTY;
-    request.refusedSinceMs = 0;
     this.requestsInFlight--;
     request.inFlight = false;
     this.free.push(request);

@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
+import { ArchipelagoError, type ErrorCode, isSystemError } from '../../base/index.ts';
 
 const PROGRAM = join(import.meta.dirname, 'keeper.pl');
 
@@ -30,6 +30,15 @@ export async function startHelper(values: HelperValues): Promise<boolean> {
   const { callJson } = await import('../json-http.ts');
   const server = "this host's pod of the device helpers";
   return (await callJson({ server, socketPath, body: values, timeoutMs: SERVICE_TIMEOUT_MS })) === true;
+}
+
+/** The caller must have checked that the helper is running. It may have exited since. */
+export function signalHelper({ helperPid }: { readonly helperPid: number }, signal: NodeJS.Signals): void {
+  try {
+    process.kill(helperPid, signal);
+  } catch (error) {
+    if (!isSystemError(error, 'ESRCH')) throw error;
+  }
 }
 
 /** Like `startHelper`, but always as a child of this process. */

@@ -32,7 +32,6 @@ my @spare;                # buffers to use again
 my ($input, $at) = ('', 0);
 my $opened  = 0;
 my $shown   = 0;           # the size that the loop device has
-my $lost_at = 0;
 my $helper;               # reads the path of the loop device
 my $diskseq = '';         # the identity of the loop device (identity.ts), if the kernel has one
 my $real_file;            # the path that the kernel shows for the file
@@ -339,22 +338,25 @@ sub lost {
     note($reason);
     close $server;
     undef $server;
-    $lost_at = time;
+    show_state('waiting');
     return;
 }
 
 sub reconnect {
-    my $left = $lost_at + $given{waitSeconds} - time;
-    my ($new, @export) = eval { connect_to_server($left > 5 ? $left : 5) };
+    my ($new, @export) = eval { connect_to_server($ATTACH_SECONDS) };
     if ($new) {
         ($server, $size, $flags) = ($new, @export);
         connected();
         note('connected again');
     }
-    elsif ($left <= 0 || $@->[0] == $NOT_FOUND) {
+    elsif ($@->[0] == $NOT_FOUND) {
         note("requests fail: $@->[1]") if %asked;
+        show_state('failed');
         answer($_, $EIO, '') for keys %asked;
         (%asked, @queue) = ();
+    }
+    else {
+        show_state('waiting');
     }
     return;
 }
@@ -363,6 +365,7 @@ sub connected {
     my ($level, $send_buffer) = (1, 32);
     setsockopt $server, $level, $send_buffer, pack 'i', $SOCKET_BYTES;
     be_nonblocking($server);
+    show_state('');
     ($input, $at, $sent) = ('', 0, 0);
     @queue = sort { $a->[0] <=> $b->[0] } values %asked;
     show_size() if $shown && $shown != $size;

@@ -9,7 +9,9 @@ import {
   withoutTrailingSlashes,
 } from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
-import { type HelperValues, startHelper } from './device-helper.ts';
+import { abortDevice } from './abort.ts';
+import { type HelperValues, signalHelper, startHelper } from './device-helper.ts';
+import { connectionStateOf, type DeviceState, stateOf } from './device-state.ts';
 import { hasItsDevice, whilePinned } from './identity.ts';
 import { removeMountCopies } from './mount-copies.ts';
 import { mountAt } from './mounts.ts';
@@ -18,17 +20,20 @@ import { attachReadOnlyView, detachReadOnlyView, refuseUsedView } from './read-o
 import {
   type DeviceRecord,
   type HostDeviceDriver,
+  hasWaitLimit,
   isHelperRunning,
   isOfOtherCluster,
   readRecord,
   readRecords,
+  recordDirectory,
   successorValues,
+  UNLIMITED_WAIT_SECONDS,
 } from './record.ts';
 import { removeDevice, removeUnrecorded } from './removal.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 import { mountsOf, userOf } from './users.ts';
+import { UNMAP_LIMITS, type WriteBackLimits, writeBack } from './write-back.ts';
 
-const DEFAULT_DIRECTORY = '/run/archipelago/mapped';
 const POLL_MS = 50;
 /** How long to wait for a helper that another process started. It may have to wait for the volume to get an owner. */
 const START_TIMEOUT_MS = 60_000;
@@ -79,9 +84,17 @@ export interface HostDevices {
   attach(volume: AttachRequest): Promise<{ device: string; driver: HostDeviceDriver }>;
   /**
    * Unmaps a volume; does nothing if it is not mapped, or if the device is not of the cluster `clusterId`. Fails with
-   * `in-use` while the device is in use.
+   * `in-use` while the device is in use, and with `timeout` while its writes wait.
    */
   detach(id: string, clusterId?: string): Promise<void>;
+  /**
+   * Writes the dirty pages of a volume's device and file system back. Resolves to false if writes were lost, and fails
+   * with `timeout` while they wait.
+   */
+  writeBack(id: string, limits?: WriteBackLimits): Promise<boolean>;
+  /** Fails all I/O of the volume's devices from now on, including the requests that wait. */
+  abort(id: string): Promise<void>;
+  stateOf(id: string): Promise<DeviceState>;
   /** Detaches and removes the temporary clone of a volume, if it has one. */
   detachStandIn(id: string): Promise<void>;
   /** Runs `work` while `device` is pinned as that of the volume. Fails with `unavailable` if it no longer is. */
@@ -119,7 +132,7 @@ class HelperDevices implements HostDevices {
 
   constructor(options: HostDevicesOptions) {
     this.options = options;
-    this.directory = options.directory ?? (process.env['ARCHIPELAGO_MAPPED'] || DEFAULT_DIRECTORY);
+    this.directory = options.directory ?? recordDirectory();
   }
 
   async attach(volume: AttachRequest): Promise<{ device: string; driver: HostDeviceDriver }> {
@@ -133,9 +146,13 @@ class HelperDevices implements HostDevices {
       const known = await readRecord(this.directory, volume.id);
       const values = this.valuesFor(volume, location);
       if (known !== null && !(await this.hasItsDevice(known))) await this.remove(known);
-      else if (known !== null && isSuperseded(known, volume, values)) await this.detach(volume.id);
-      else if (known !== null && (await isHelperRunning(known))) return { device: known.device, driver: known.driver };
-      else if (await (known === null ? this.startFirstHelper(values) : this.replaceHelper(known, values))) continue;
+      else if (known !== null && (isSuperseded(known, volume, values) || (await this.hasEnded(known))))
+        await this.detach(volume.id);
+      else if (known !== null && (await isHelperRunning(known))) {
+        if (known.driver === 'fuse' || !hasWaitLimit(known)) return { device: known.device, driver: known.driver };
+        // The kernel keeps an NBD device, so a helper without a limit can adopt it.
+        signalHelper(known, 'SIGKILL');
+      } else if (await (known === null ? this.startFirstHelper(values) : this.replaceHelper(known, values))) continue;
       // Another process may have won the race, with a helper that is not ready yet.
       if (clock.nowMs() >= deadline)
         throw new ArchipelagoError('timeout', `timed out waiting for another process to map '${volume.name}'`);
@@ -148,10 +165,28 @@ class HelperDevices implements HostDevices {
     if (record !== null && isOfOtherCluster(record, clusterId)) return;
     await this.detachStandIn(id);
     if (record === null) return void (await removeUnrecorded(this.directory, id));
+    // The checks below open the device. As its last user, this process would wait in the close for the write-back.
+    if ((await mountsOf(record.device)).length === 0) await this.writeBack(id);
     await this.whenFree(record, () => refuseUsedView(this.directory, id, record.device));
     await this.detachView(record);
     await this.whenFree(record, () => refuseUsed(record));
     await this.remove(record);
+  }
+
+  async writeBack(id: string, limits = UNMAP_LIMITS): Promise<boolean> {
+    const record = await readRecord(this.directory, id);
+    if (record === null || record.readOnly || !(await this.hasItsDevice(record))) return true;
+    return writeBack(this.directory, record, limits, this.options.clock);
+  }
+
+  async abort(id: string): Promise<void> {
+    for (const part of await this.partsOf(id)) await abortDevice(this.directory, part.id, this.options.clock);
+  }
+
+  async stateOf(id: string): Promise<DeviceState> {
+    const parts = await this.partsOf(id);
+    const states = await Promise.all(parts.map((part) => stateOf(this.directory, part, this.options.clock)));
+    return states.find((state) => state !== 'ok') ?? 'ok';
   }
 
   async detachStandIn(id: string): Promise<void> {
@@ -222,10 +257,18 @@ class HelperDevices implements HostDevices {
     return records.filter((_, index) => isCurrent[index] === (kind === 'current'));
   }
 
-  /** Returns the devices of a volume and of its temporary clone. */
+  /** Returns the records of a volume and of its temporary clone. */
+  private async partsOf(id: string): Promise<DeviceRecord[]> {
+    return (await this.records('current')).filter((record) => record.id === id || record.standsInFor === id);
+  }
+
   private async devicesOf(id: string): Promise<string[]> {
-    const records = await this.records('current');
-    return records.filter((record) => record.id === id || record.standsInFor === id).map(({ device }) => device);
+    return (await this.partsOf(id)).map(({ device }) => device);
+  }
+
+  /** An NBD device that has failed never serves again. */
+  private async hasEnded(record: DeviceRecord): Promise<boolean> {
+    return record.driver === 'nbd' && (await connectionStateOf(this.directory, record)) === 'failed';
   }
 
   private async startFirstHelper(values: HelperValues): Promise<boolean> {
@@ -260,7 +303,7 @@ class HelperDevices implements HostDevices {
 
   private valuesFor(
     { id, name, readOnly, opening, standsInFor }: AttachRequest,
-    { uri, reconnectSeconds = 300, clusterId, replaced }: Output<'volumeUri'>,
+    { uri, clusterId, replaced }: Output<'volumeUri'>,
   ): HelperValues {
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
@@ -276,7 +319,8 @@ class HelperDevices implements HostDevices {
       ...(clusterId !== undefined && { clusterId }),
       ...(opening !== undefined && { opening: String(opening) }),
       ...(standsInFor !== undefined && { standsInFor }),
-      waitSeconds: String(reconnectSeconds),
+      // During an upgrade, the pod that starts the helpers may still have version 0.7.0.
+      waitSeconds: String(UNLIMITED_WAIT_SECONDS),
     };
   }
 

@@ -1,13 +1,15 @@
 #!/usr/bin/perl
 # Keeps a volume attached as a block device of this host, whatever happens to the daemons: one process for each device.
 #
-#     perl keeper.pl driver fuse directory /run/archipelago/mapped id 42 server /run/archipelago/nbd.sock export disk1 waitSeconds 60
+#     perl keeper.pl driver fuse directory /run/archipelago/mapped id 42 server /run/archipelago/nbd.sock export disk1
 #
 # Arguments are names and values, the latter percent-encoded. They become the record of the device, DIRECTORY/ID, together with its path and with who keeps
 # it. When that is written, it says so on standard output. A keeper that cannot start says why on standard error, and what kind of failure it is by its exit
 # status, which is that of the command line. With `forget yes` it takes away what a keeper has left that has died, and ends;
 # `ifKeeper` limits that to the record with this pid, or with `none` to a device without a record. Until the record exists, DIRECTORY/ID.starting has
 # the arguments, so that such a device can be found.
+#
+# Requests wait for the node without a limit. DIRECTORY/ID.state has the word `waiting` while there is no connection, and `failed` when requests fail.
 #
 # Perl's own functions are all that is used here: each module would make each of these processes larger.
 use strict;
@@ -28,6 +30,8 @@ if ($device{forget}) {
     %device = %earlier ? (%earlier, %device) : (%device, recorded("$record.starting"));
     detached() if !$device{driver};
 }
+# The kernel's NBD client needs a number. It replaces the limit that a caller of version 0.7.0 asks for.
+$device{waitSeconds} = 1_000_000_000;
 our %given = map { $_ => decoded($device{$_}) } keys %device;
 
 $given{driver} = $device{driver} = has_nbd() ? 'nbd' : 'fuse' if $given{driver} eq 'auto';
@@ -124,6 +128,21 @@ sub write_values {
     return;
 }
 
+# Without a word, the device has its connection. A failure here must not end the device.
+sub show_state {
+    my ($state) = @_;
+    return unlink "$record.state" if !$state;
+    return if shown_state() eq $state;
+    open my $file, '>', "$record.state" or return note("cannot write $record.state: $!");
+    print {$file} $state;
+    close $file;
+    return;
+}
+
+sub shown_state {
+    return read_line("$record.state");
+}
+
 sub boot_id {
     return read_line('/proc/sys/kernel/random/boot_id');
 }
@@ -156,7 +175,7 @@ sub started {
 }
 
 sub detached {
-    unlink "$record.starting", "$record.new", "$record.log", $record;
+    unlink "$record.starting", "$record.new", "$record.log", "$record.state", $record;
     exit 0;
 }
 

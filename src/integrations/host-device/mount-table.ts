@@ -10,6 +10,12 @@ export function mountContaining(table: readonly Mount[], path: string): Mount | 
   );
 }
 
+/** Identifies a file by its file system and its path within that, which are the same through every bind mount. */
+export function fileIdentity(table: readonly Mount[], path: string): string {
+  const mount = mountContaining(table, path);
+  return mount === undefined ? path : `${mount.device} ${join(mount.root, relative(mount.path, path))}`;
+}
+
 /**
  * Identifies the directory entry that a mount covers. Propagation shows one mount at several paths, which all have the
  * same identity.

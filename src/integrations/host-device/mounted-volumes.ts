@@ -109,14 +109,15 @@ async function release(api: AdminRequest, devices: HostDevices, id: string): Pro
 }
 
 /** Unmounts a device. Does nothing unless `mountMapped` mounted it. */
-export async function unmountMapped(devices: HostDevices, id: string): Promise<void> {
+export async function unmountMapped(devices: HostDevices, id: string, timeoutMs?: number): Promise<void> {
   const stateFile = stateFileOf(devices, id, 'mount');
   const path = await readIfPresent(stateFile);
   if (path === null) return;
   const replaced = await findReplacedDevice(devices, id);
   const isDeadMount = replaced !== null && (await mountAt(path))?.source === replaced;
   if (isDeadMount || (await devices.isMountedAt(id, path))) {
-    await unmount(path).catch((error: Error) => {
+    await unmount(path, timeoutMs).catch((error: ArchipelagoError) => {
+      if (error.code === 'timeout') throw error;
       const hint = `\`fuser --mount --verbose ${path}\` lists the processes that use it`;
       throw new ArchipelagoError('in-use', `${path} is in use: ${error.message}`, { cause: error, hint });
     });

@@ -1,11 +1,14 @@
 /** The mount table of this process's mount namespace. */
 import { readFile, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { isSystemError } from '../../base/index.ts';
-import { run } from './programs.ts';
+import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { run, tryRunUntil } from './programs.ts';
 
 /** The kernel's limit. */
 const MAX_SYMLINKS = 40;
+
+/** Below the two minutes for which kubelet waits for a call. */
+const UNMOUNT_TIMEOUT_MS = 100_000;
 
 export interface Mount {
   readonly path: string;
@@ -27,13 +30,14 @@ export async function mounts(): Promise<Mount[]> {
   return parseMounts(await readFile('/proc/self/mountinfo', 'utf8'));
 }
 
-export function parseMounts(mountinfo: string): Mount[] {
+export function parseMounts(mountinfo: string): (Mount & { readonly id: string })[] {
   const lines = mountinfo.split('\n').filter((line) => line !== '');
   return lines.map((line) => {
     const [own = '', more = ''] = line.split(' - ');
-    const [, , device = '', root = '', path = '', options = ''] = own.split(' ');
+    const [id = '', , device = '', root = '', path = '', options = ''] = own.split(' ');
     const [fileSystem = '', source = '', superOptions = ''] = more.split(' ');
     return {
+      id,
       path: unescaped(path),
       fileSystem,
       device,
@@ -78,9 +82,16 @@ export async function mount(
   await run('mount', ...type, ...(options.length > 0 ? ['-o', options.join(',')] : []), source, path);
 }
 
-/** Unmounts everything that is mounted at a path. */
-export async function unmount(path: string): Promise<void> {
-  while ((await mountAt(path)) !== null) await run('umount', path);
+/** Unmounts everything that is mounted at a path. After a `timeout`, the unmount completes when the device continues. */
+export async function unmount(path: string, timeoutMs = UNMOUNT_TIMEOUT_MS): Promise<void> {
+  while ((await mountAt(path)) !== null) {
+    const result = await tryRunUntil(AbortSignal.timeout(timeoutMs), 'umount', path);
+    if (result === null)
+      throw new ArchipelagoError('timeout', `the unmount of ${path} is still waiting for its device`, {
+        hint: 'fix the cause that `archipelago health` shows, or end the wait with `archipelago volume unmap --force`',
+      });
+    if (result.status !== 0) throw new ArchipelagoError('io-error', `umount ${path} failed: ${result.output}`);
+  }
 }
 
 function unescaped(text: string): string {

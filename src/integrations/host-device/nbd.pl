@@ -26,11 +26,17 @@ my $backend = $given{backend} // "$given{directory}/$given{id} $given{server} $g
 my $family;
 my $index;          # the device is /dev/nbdINDEX
 my $leaving = 0;
+my $server;
 
 sub keep {
     find_family();
     $index = device_of_backend();
-    my ($server, $size) = defined $index ? () : make_device();
+    # A new connection would revive a device that has lost writes.
+    my $has_failed = defined $index && shown_state() eq 'failed';
+    ($server, my $size) = defined $index ? () : make_device();
+    show_state('') if !$has_failed;
+    # An adopted device may have the time limit of an earlier version.
+    reconfigure(number($DEAD_TIMEOUT, $given{waitSeconds})) if !$server;
     resend_early();
     local $SIG{CHLD} = 'IGNORE';
     my $seconds = $FIRST_OFFER_SECONDS;
@@ -44,7 +50,9 @@ sub keep {
         open_and_close() if defined $child;
         exit 0 if defined $child;
     };
+    local $SIG{USR1} = sub { end('the wait was ended on request') };
     attached("/dev/nbd$index");
+    end('they have failed before') if $has_failed;
     while (1) {
         if (!$server || ends_within($server, $seconds)) {
             ($server, $size) = reconnect();
@@ -134,16 +142,17 @@ sub reconfigure {
     return;
 }
 
-# The kernel's time limit covers only new requests. Those in flight when the connection ended would wait for ever.
 sub reconnect {
-    my $deadline = time + $given{waitSeconds};
+    show_state('waiting');
     while (1) {
         select undef, undef, undef, $RETRY_SECONDS;
         detached() if !is_ours($index);
         my ($server, $size) = eval { connect_to_server($ATTACH_SECONDS) };
-        return ($server, $size) if $server;
+        if ($server) {
+            show_state('');
+            return ($server, $size);
+        }
         end($@->[1]) if $@->[0] == $NOT_FOUND;
-        end("no node has served the volume for $given{waitSeconds} seconds") if time > $deadline && has_requests();
     }
 }
 
@@ -151,13 +160,16 @@ sub has_requests {
     return read_line("/sys/block/nbd$index/inflight") =~ /[1-9]/;
 }
 
-# The volume was removed, or closed, or requests have waited too long: nobody will ever serve this device again. Who still uses it gets errors at once.
+# The volume was removed, or closed, or an operator has ended the wait: nobody will ever serve this device again. Who still uses it gets errors at once.
 sub end {
     my ($reason) = @_;
     note("requests fail: $reason");
     # The kernel does not compare the backend here, and the last attempt to connect may have taken long.
     detached() if !is_ours($index);
+    # The kernel disconnects only between two requests, and may be blocked in the middle of one that the node does not read.
+    shutdown $server, 2 if $server;
     ask($family, $DISCONNECT, attribute($INDEX, pack 'L', $index));
+    show_state('failed');
     select undef, undef, undef, $RETRY_SECONDS while is_ours($index);
     detached();
 }

@@ -8,6 +8,9 @@ import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 
 export type HostDeviceDriver = 'nbd' | 'fuse';
 
+/** The `waitSeconds` of a device that waits without a limit. keeper.pl has the same number. */
+export const UNLIMITED_WAIT_SECONDS = 1_000_000_000;
+
 export interface DeviceRecord {
   readonly id: string;
   readonly name: string;
@@ -31,11 +34,15 @@ export interface DeviceRecord {
   readonly boot: string | null;
   /** NBD address of the serving node: a socket path or HOST:PORT. */
   readonly server: string;
-  /** How long I/O waits for the node. */
+  /** How long I/O waits for the node. Only helpers of version 0.7.0 and earlier have a limit. */
   readonly waitSeconds: string | null;
   /** The helper's pid; `started` is its start time in clock ticks since boot. */
   readonly helperPid: number;
   readonly started: string;
+}
+
+export function recordDirectory(): string {
+  return process.env['ARCHIPELAGO_MAPPED'] || '/run/archipelago/mapped';
 }
 
 export async function readRecords(directory: string): Promise<DeviceRecord[]> {
@@ -106,6 +113,10 @@ export function successorValues(record: DeviceRecord): Record<string, string> {
   const values = { id, name, directory, server, driver, backend, opening, clusterId, standsInFor, waitSeconds };
   const present = Object.entries(values).flatMap(([key, value]) => (value === null ? [] : [[key, String(value)]]));
   return { ...Object.fromEntries(present), export: record.exportName, readOnly: record.readOnly ? 'yes' : 'no' };
+}
+
+export function hasWaitLimit({ waitSeconds }: DeviceRecord): boolean {
+  return waitSeconds !== null && Number(waitSeconds) < UNLIMITED_WAIT_SECONDS;
 }
 
 /** Returns whether the record's helper is running. The start time guards against pid reuse. */

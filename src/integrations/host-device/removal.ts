@@ -2,7 +2,7 @@
 import { unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ArchipelagoError, type Clock, isSystemError, retryUntil } from '../../base/index.ts';
-import { startHelper } from './device-helper.ts';
+import { signalHelper, startHelper } from './device-helper.ts';
 import { hasItsDevice, whilePinned } from './identity.ts';
 import { run, tryRun } from './programs.ts';
 import { type DeviceRecord, isHelperRunning, readIfPresent, readRecord } from './record.ts';
@@ -28,7 +28,7 @@ export async function removeDevice(directory: string, record: DeviceRecord, cloc
     return false;
   };
   if (await retryUntil({ clock, timeoutMs: TIMEOUT_MS, intervalMs: POLL_MS }, isGone)) return;
-  const hint = 'it may be in use again';
+  const hint = 'it may be in use again, or its I/O may be waiting; `archipelago volume mapped` shows that';
   throw new ArchipelagoError('timeout', `timed out waiting for ${device} to be removed`, { hint });
 }
 
@@ -41,8 +41,8 @@ export async function removeUnrecorded(directory: string, id: string): Promise<b
 }
 
 async function endHelper(directory: string, record: DeviceRecord): Promise<void> {
-  const { device, helperPid } = record;
-  if (record.driver === 'nbd' || record.boot !== null) return terminate(helperPid);
+  const { device } = record;
+  if (record.driver === 'nbd' || record.boot !== null) return signalHelper(record, 'SIGTERM');
   // A `fuse` helper of version 0.6.0 gets no signal, because it would detach whichever device has its number.
   const detach = () => run('losetup', '--detach', device);
   if (await whilePinned(device, () => hasItsDevice(directory, record), detach)) return;
@@ -52,12 +52,4 @@ async function endHelper(directory: string, record: DeviceRecord): Promise<void>
     if (isSystemError(error, 'EBUSY')) await tryRun('umount', '--lazy', '--no-canonicalize', file);
     else if (!isSystemError(error, 'ENOENT')) throw error;
   });
-}
-
-function terminate(pid: number): void {
-  try {
-    process.kill(pid, 'SIGTERM');
-  } catch (error) {
-    if (!isSystemError(error, 'ESRCH')) throw error;
-  }
 }

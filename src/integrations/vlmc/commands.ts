@@ -100,7 +100,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     return '';
   },
 
-  async unmap({ name: device }, { devices }) {
+  async unmap({ name: device }, { devices, warn: printWarning }) {
     const mapped = (await devices.list()).find((each) => each.device === device);
     if (mapped === undefined) {
       // The helper of a stale record may keep its volume in use.
@@ -108,9 +108,13 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       throw refusal(`${device}: Device doesn't exist`);
     }
     if (mapped.mounts.length > 0) throw refusal(`${device}: Device is mounted. Cannot unmap device.`);
-    await devices
-      .detach(mapped.id)
-      .catch((error: unknown) => Promise.reject(failure(`${device}: Device is busy.`, error)));
+    try {
+      if (!(await devices.writeBack(mapped.id)))
+        printWarning(`warning: writes to ${device} have failed, and are lost\n`);
+      await devices.detach(mapped.id);
+    } catch (error) {
+      throw failure(`${device}: Device is busy.`, error);
+    }
     return '';
   },
 

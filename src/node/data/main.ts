@@ -44,6 +44,7 @@ import { WriterPidFiles } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { StoreAccessWatch } from '../../services/probes/store-access.ts';
+import { WaitingDevices } from '../../services/probes/waiting-devices.ts';
 import { watchStoreKey } from '../../services/store-keys/used-slots.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter, locateBlocks } from '../../volume/index.ts';
@@ -250,14 +251,14 @@ function exportRegistry(
 
 /** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */
 function serveNbd(
-  { name, nbd, ioTimeoutMs }: NodeConfig,
+  { name, nbd }: NodeConfig,
   directory: DeviceDirectory,
   registry: ExportRegistry,
   log: Log,
 ): Promise<NbdServer[]> {
   const sockets = nbd.listen === null ? [{ tls: null }] : [{ tls: null }, { tls: nbd.tls }];
   const maxConnections = Math.ceil(maxNbdClients() / sockets.length);
-  const options = { name, directory, registry, log, clock: systemClock, maxConnections, ioTimeoutMs, waits: true };
+  const options = { name, directory, registry, log, clock: systemClock, maxConnections, waits: true };
   const peerPid = openPeerPids(log);
   return Promise.all(
     sockets.map(({ tls }, place) =>
@@ -280,14 +281,20 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   await routes.begin();
 }
 
+const waitingDevices = new WaitingDevices(systemClock);
+
 function probe(): DataProbes {
-  const { index, meter, volumes, peers, nodeStore } = data();
+  const { index, meter, volumes, peers, nodeStore, servers } = data();
   // Not awaited, because a file server may hang. The next probe has the result.
   void nodeStore.pin?.check();
   return {
     objectIndex: index.sample(),
     certificates: certificatesInUse(systemClock.wallMs()),
     ...recentErrors(meter, volumes.catalog),
+    ...waitingDevices.sample(
+      servers.flatMap((server) => server.deviceWaits()),
+      volumes.catalog,
+    ),
     ...data().diskCache.sample(),
     disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
     losses: peers.losses(),

@@ -86,6 +86,7 @@ export class Prober {
       linksFlapping: { control: this.controlFlaps.flappingPeers, data: this.dataFlaps.flappingPeers },
       ioErrors: latest?.ioErrors ?? [],
       attachErrors: latest?.attachErrors ?? [],
+      ...(latest?.waitingDevices && { waitingDevices: latest.waitingDevices }),
       certificates: [...certificatesInUse(clock.wallMs()), ...(latest?.certificates ?? []), ...gateway.certificates],
     };
   }

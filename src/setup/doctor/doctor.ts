@@ -7,6 +7,7 @@ import { currentContext, type LocateContext } from '../../api/client/locate.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
 import { checkCipher } from './cipher-check.ts';
+import { checkDevices } from './device-checks.ts';
 import { AS_NODE_USER, error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGaneti } from './ganeti-checks.ts';
 import { watchGcCycle } from './gc-checks.ts';
@@ -41,6 +42,7 @@ export async function diagnose(
   const groups = await Promise.all([
     checkNodes(options, environment, around),
     attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
+    attempt('devices', 'The mapped devices', () => checkDevices(environment.clock)),
     attempt('ganeti', 'The Ganeti installation', () => (around.host ? checkGaneti(environment.clock) : [])),
     attempt('openstack', 'The OpenStack settings', () => (around.host ? checkOpenStack(environment.clock) : [])),
     attempt('proxmox', 'The Proxmox VE installation', () => (around.host ? checkProxmox(environment.clock) : [])),

@@ -68,6 +68,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
       remedy: `Find the cause in its log: ${remedies.log(name)}.`,
     }),
   },
+  'devices-waiting': { check: 'devices' },
   'io-errors': { check: 'data' },
   'attach-failing': { check: 'data' },
   'client-limit': {

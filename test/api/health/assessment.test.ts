@@ -165,6 +165,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'n1',
     probes({ ...logDisk('unresponsive', true), store: { ...PROBES.store, state: 'unresponsive' } }),
   ],
+  [
+    'critical devices-waiting',
+    'waiting: a at node n2.',
+    probes({}, { waitingDevices: [{ kind: 'volume', name: 'a' }] }),
+  ],
   ['critical io-errors', 'on volume a (corrupt) and volume b (corrupt).', probes(failedIo('a'), failedIo('a', 'b'))],
   ['critical attach-failing', 'n2 could not attach volume a', probes({}, { attachErrors: failedIo('a').ioErrors })],
   ['critical front-failing', 'n1 (not running)', probes({ front: { ...PROBES.front, state: 'absent' } })],

@@ -1,4 +1,4 @@
-/** Host devices: they reconnect after a resize, and wait for free space in the store. */
+/** Host devices: they reconnect after a resize, and wait through outages. */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Clock } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
@@ -6,7 +6,6 @@ import { RamVolume } from './ram-device.ts';
 import { noise, RawClient, requestHeader, serve, turns, until } from './support.ts';
 
 const MIB = 1024 * 1024;
-const IO_TIMEOUT_MS = 2_000;
 
 /** A clock whose timers run on demand. */
 class SteppedClock implements Clock {
@@ -71,34 +70,80 @@ it('a resize during a handover to the next process also disconnects the device',
   expect((await device.closed()).length).toBe(0);
 });
 
-it("a host device's write waits for free space until the I/O timeout; other clients fail at once", async () => {
+const DAY_MS = 24 * 3_600_000;
+
+async function deviceAndGuest() {
   const clock = new SteppedClock();
   const volume = new RamVolume(MIB);
-  const { path } = await serve({ v: volume }, { clock, ioTimeoutMs: IO_TIMEOUT_MS });
+  const { server, path } = await serve({ v: volume }, { clock });
   const [device, guest] = [new RawClient(path), new RawClient(path)];
   await device.attach('device/v');
   await guest.attach('v');
-  volume.failure = new ArchipelagoError('no-space', 'the store is full');
-  guest.send(...writes(1n));
-  expect(await guest.simpleReply()).toEqual({ errno: nbd.ENOSPC, cookie: 1n });
-  device.send(...writes(2n));
+  return { clock, volume, server, device, guest };
+}
+
+const REQUESTS = {
+  write: writes,
+  read: (cookie: bigint) => [requestHeader({ command: nbd.CMD_READ, length: 512, cookie })],
+  flush: (cookie: bigint) => [requestHeader({ command: nbd.CMD_FLUSH, length: 0, cookie })],
+};
+
+it.each([
+  ['write', 'no-space', nbd.ENOSPC],
+  ['write', 'unavailable', nbd.EIO],
+  ['write', 'timeout', nbd.EIO],
+  ['flush', 'unavailable', nbd.EIO],
+  ['read', 'unavailable', nbd.EIO],
+] as const)("a host device's %s waits through days of %s; other clients fail", async (kind, code, errno) => {
+  const { clock, volume, device, guest } = await deviceAndGuest();
+  volume.failure = new ArchipelagoError(code, 'an outage');
+  guest.send(...REQUESTS[kind](1n));
+  expect(await guest.simpleReply()).toEqual({ errno, cookie: 1n });
+  device.send(...REQUESTS[kind](2n));
   await until(() => volume.submitted === 2);
-  clock.pass(500);
-  expect(volume.submitted).toBe(3);
+  for (let days = 0; days < 3; days++) clock.pass(DAY_MS);
+  expect(volume.submitted).toBe(5);
   volume.failure = null;
   clock.pass(500);
   expect(await device.simpleReply()).toEqual({ errno: 0, cookie: 2n });
+});
+
+it.each([
+  ['a fence', new ArchipelagoError('read-only', 'fenced'), nbd.EPERM],
+  ['a removal', new ArchipelagoError('not-found', 'removed'), nbd.EIO],
+  ['damage', new ArchipelagoError('corrupt', 'damaged'), nbd.EIO],
+  ['a lock', new ArchipelagoError('unavailable', 'no owner', { cause: new ArchipelagoError('in-use', '') }), nbd.EIO],
+])("%s ends the wait of a host device's write", async (_, error, errno) => {
+  const { clock, volume, device } = await deviceAndGuest();
   volume.failure = new ArchipelagoError('no-space', 'the store is full');
-  device.send(...writes(3n));
-  await until(() => volume.submitted === 5);
-  for (let passedMs = 0; passedMs < IO_TIMEOUT_MS; passedMs += 500) clock.pass(500);
-  expect(await device.simpleReply()).toEqual({ errno: nbd.ENOSPC, cookie: 3n });
+  device.send(...writes(1n));
+  await until(() => volume.submitted === 1);
+  volume.failure = error;
+  clock.pass(500);
+  expect(await device.simpleReply()).toEqual({ errno, cookie: 1n });
+});
+
+it('reports one wait for as long as the oldest request of a host device has no reply', async () => {
+  const { clock, volume, server, device } = await deviceAndGuest();
+  expect(server.deviceWaits()).toEqual([]);
+  volume.failure = new ArchipelagoError('no-space', 'the store is full');
+  device.send(...writes(1n));
+  await until(() => volume.submitted === 1);
+  const waits = server.deviceWaits();
+  expect(waits).toHaveLength(1);
+  volume.failure = null;
+  device.send(...writes(2n));
+  expect(await device.simpleReply()).toEqual({ errno: 0, cookie: 2n });
+  expect(server.deviceWaits()).toEqual(waits);
+  clock.pass(500);
+  await device.simpleReply();
+  expect(server.deviceWaits()).toEqual([]);
 });
 
 it('a write that waits for free space does not block shutdown, and is not executed', async () => {
   const clock = new SteppedClock();
   const volume = new RamVolume(MIB);
-  const { server, path } = await serve({ v: volume }, { clock, ioTimeoutMs: IO_TIMEOUT_MS });
+  const { server, path } = await serve({ v: volume }, { clock });
   const device = new RawClient(path);
   await device.attach('device/v');
   volume.failure = new ArchipelagoError('no-space', 'the store is full');

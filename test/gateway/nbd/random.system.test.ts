@@ -138,7 +138,6 @@ async function serveByEvents(volume: RamVolume, maxRequests: number): Promise<st
       defer: process.nextTick,
       clock: null,
       handshakeTimeoutMs: 0,
-      ioTimeoutMs: 0,
       closed: () => undefined,
     });
     connection.open(listen(socket, connection));

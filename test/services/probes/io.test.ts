@@ -13,6 +13,7 @@ import { recentErrors } from '../../../src/services/probes/io-errors.ts';
 import { LinkWatch } from '../../../src/services/probes/links.ts';
 import { LogDiskWatch } from '../../../src/services/probes/log-disk.ts';
 import { StoreAccessWatch } from '../../../src/services/probes/store-access.ts';
+import { WaitingDevices } from '../../../src/services/probes/waiting-devices.ts';
 import type { VolumeIo } from '../../../src/volume/device.ts';
 import { IoMeter, VolumeCatalog } from '../../../src/volume/index.ts';
 import { VolumeCounters } from '../../../src/volume/load/counters.ts';
@@ -95,7 +96,7 @@ it('lists I/O errors for five minutes, without invalid requests and removed volu
   for (const [place, code] of codes.entries()) {
     const id = (place + 1) as VolumeId;
     if (place > 0) records.set(id, { id, name: `v${id}`, kind: 'volume' } as VolumeRecord);
-    const io = { kind: 0, isAbandoned: () => false } as VolumeIo;
+    const io = { kind: 0, isAbandoned: () => false, isRetriedAfter: () => false } as unknown as VolumeIo;
     meter.began(io, new VolumeCounters(id));
     meter.ended(io, new ArchipelagoError(code, ''));
   }
@@ -104,4 +105,20 @@ it('lists I/O errors for five minutes, without invalid requests and removed volu
   expect(recentErrors(meter, catalog).ioErrors).toEqual([{ kind: 'volume', name: 'v2', code: 'corrupt' }]);
   clock.advance(1000);
   expect(recentErrors(meter, catalog).ioErrors).toEqual([]);
+});
+
+it('lists a device that has had one wait for ten seconds, also across the gap between two attaches', () => {
+  const clock = new ManualClock();
+  const records = new Map([1, 2].map((id) => [id as VolumeId, { id, name: `v${id}`, kind: 'volume' } as VolumeRecord]));
+  const catalog = new VolumeCatalog(records, new Map());
+  const devices = new WaitingDevices(clock);
+  const sample = (isAttaching: boolean) => {
+    clock.advance(2000);
+    const busy = { id: 1 as VolumeId, key: `request ${clock.nowMs()}` };
+    const waits = isAttaching ? [busy, { id: 2 as VolumeId, key: 'attach' }] : [busy];
+    return devices.sample(waits, catalog).waitingDevices?.map(({ name }) => name);
+  };
+  expect([true, true, false, true, true].map(sample)).toEqual(Array(5).fill(undefined));
+  expect([true, false, true].map(sample)).toEqual([['v2'], ['v2'], ['v2']]);
+  expect([false, false, false].map(sample).at(-1)).toBeUndefined();
 });

@@ -2,7 +2,7 @@
 import type { ClusterView } from '../../cluster.ts';
 import type { NodeProbes } from '../../probes.ts';
 import type { HealthFacts } from '../facts.ts';
-import { isStoreScarce, votersOf } from '../health.ts';
+import { END_DEVICE_WAIT, isStoreScarce, votersOf } from '../health.ts';
 import { causeOf, type HealthProblem, listOf, namesOf, problemOf, type RuleResults } from '../problem.ts';
 import { spaceOf } from './probe.ts';
 import { checkStoreKeys } from './store-key.ts';
@@ -13,6 +13,7 @@ export function checkIo({ cluster }: HealthFacts): RuleResults {
     checkLogDisks(cluster),
     checkDiskCaches(cluster),
     ...checkStoreKeys(cluster),
+    checkWaitingDevices(cluster),
     ...checkClientErrors(cluster),
   ];
 }
@@ -94,6 +95,21 @@ function checkDiskCaches({ nodes }: ClusterView): HealthProblem | false {
       causeOf(faulty),
     hint: 'Free space for `store.diskCache`, or repair its disk or mount. This clears 10 minutes after the last fault.',
   }));
+}
+
+function checkWaitingDevices({ nodes }: ClusterView): HealthProblem | false {
+  const devices = nodes.flatMap(({ name: node, probes }) =>
+    (probes?.waitingDevices ?? []).map((volume) => ({ ...volume, node })),
+  );
+  if (devices.length === 0) return false;
+  return {
+    code: 'devices-waiting',
+    message:
+      `The I/O of mapped devices is waiting: ${listOf(devices, ({ name, node }) => `${name} at node ${node}`)}. ` +
+      'It continues without a loss when the cause is gone.',
+    hint: `Fix the other findings. ${END_DEVICE_WAIT}`,
+    affected: [...new Map(devices.map(({ kind, name }) => [name, { kind, name }])).values()],
+  };
 }
 
 function checkClientErrors(cluster: ClusterView): RuleResults {

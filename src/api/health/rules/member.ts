@@ -76,7 +76,10 @@ function checkAvailability(cluster: ClusterView): RuleResults {
       message:
         `${subjectOf('Node', down, 'is')} down or unreachable.` +
         (isAtRisk && spare === 0 ? ' The next failure stops the cluster.' : ''),
-      hint: startHint(down) + (quorum && down.some((node) => node.drained !== 'maintenance') ? replacement : ''),
+      hint:
+        startHint(down) +
+        (quorum && down.some((node) => node.drained !== 'maintenance') ? replacement : '') +
+        ' Mapped devices wait for their node; on its host, `archipelago volume unmap --force` ends that.',
       keys: () => [...down.map(({ name }) => name), ...(isAtRisk ? ['quorum at risk'] : [])],
     })),
     problemOf('node-maintenance', 'node', maintained, () => ({

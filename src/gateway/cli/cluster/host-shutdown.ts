@@ -12,8 +12,8 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
     summary: 'Flush and unmap all volumes during a host shutdown',
     details:
       'archipelago-host.service runs this before the node stops. It waits for other units to stop, and ' +
-      'terminates processes that still use a volume. It does nothing unless systemd is shutting the host down. ' +
-      'See docs/reference/hosts.md.',
+      'terminates processes that still use a volume. It fails the I/O of a device that has waited for 90 seconds. ' +
+      'It does nothing unless systemd is shutting the host down. See docs/reference/hosts.md.',
     examples: ['node prepare-shutdown'],
     local: true,
     async run({ api, clock }) {
@@ -27,15 +27,19 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
       );
       if (!(await isShuttingDown()))
         return { json: { shuttingDown: false, failed: [] }, text: 'The host is not shutting down: nothing to do.' };
-      await waitForStopJobs(clock, (line) => printDiagnostic(visible(line), 'info'));
+      const awaitUsers = () => waitForStopJobs(clock, (line) => printDiagnostic(visible(line), 'info'));
       const report = (line: string) => printDiagnostic(visible(line), 'warn');
       const host = openHostDevices({ api, clock });
       const devices = await host.list();
       const unmap = ({ id }: MappedDevice) => run(process.execPath, process.argv[1]!, 'volume', 'unmap', `id:${id}`);
-      const failed = await releaseDevices({ list: () => host.list(), unmap, clock, report });
+      const failed = await releaseDevices({ list: () => host.list(), unmap, awaitUsers, clock, report });
+      const mapped = failed.filter(({ isMapped }) => isMapped).length;
+      const lost = failed.filter(({ isMapped }) => !isMapped).map(({ name }) => `'${visible(name)}'`);
       return {
         json: { shuttingDown: true, failed: failed.map(({ name }) => name) },
-        text: `Unmapped ${devices.length - failed.length} of ${devices.length} volumes.`,
+        text:
+          `Unmapped ${devices.length - mapped} of ${devices.length} volumes.` +
+          (lost.length === 0 ? '' : ` Writes to ${lost.join(', ')} were lost.`),
         exitStatus: failed.length === 0 ? 0 : 1,
       };
     },

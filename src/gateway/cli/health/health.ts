@@ -1,7 +1,7 @@
 /** `archipelago health`, and the mutes of its findings. */
 import { type Command, Option } from 'commander';
-import type { HealthFinding, HealthView } from '../../../api/health/health.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { END_DEVICE_WAIT, type HealthFinding, type HealthView } from '../../../api/health/health.ts';
+import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
@@ -25,7 +25,7 @@ export function addHealthCommands(program: Command, session: CliSession): void {
         return { json: view.health, text: healthReport(view), exitStatus: view.health.status === 'ok' ? 0 : 1 };
       } catch (error) {
         if (!(error instanceof ArchipelagoError && ['unavailable', 'timeout'].includes(error.code))) throw error;
-        return reportUnreachable(error, call.clock.wallMs());
+        return reportUnreachable(error, call.clock);
       }
     },
   });
@@ -55,15 +55,27 @@ export function addHealthCommands(program: Command, session: CliSession): void {
 }
 
 /** A monitor that parses the result must see a dead cluster as critical, and not as missing output. */
-function reportUnreachable({ message, hint }: ArchipelagoError, nowMs: number): Result {
+async function reportUnreachable({ message, hint }: ArchipelagoError, clock: Clock): Promise<Result> {
+  const { deviceStatuses } = await import('../../../integrations/host-device/device-state.ts');
+  // An unreadable record must not hide the outage.
+  const devices = await deviceStatuses(clock).catch(() => []);
+  const waiting = devices.filter(({ state }) => state === 'waiting').map(({ record }) => record.name);
+  const [consequence, remedy] =
+    waiting.length === 0
+      ? ['', '']
+      : [` The I/O of this host's mapped devices is waiting: ${waiting.join(', ')}.`, ` ${END_DEVICE_WAIT}`];
   const finding: HealthFinding = {
     code: 'cluster-unreachable',
     severity: 'critical',
-    message: `The cluster is down or unreachable: ${message}.`,
-    hint: `Query another node, or run \`archipelago doctor\` on the node's host${hint === null ? '' : `; ${hint}`}.`,
+    message: `The cluster is down or unreachable: ${message}.${consequence}`,
+    hint: `Query another node, or run \`archipelago doctor\` on the node's host${hint === null ? '' : `; ${hint}`}.${remedy}`,
     affected: [],
     count: 1,
   };
-  const json: HealthView = { status: 'critical', checkedAt: new Date(nowMs).toISOString(), findings: [finding] };
+  const json: HealthView = {
+    status: 'critical',
+    checkedAt: new Date(clock.wallMs()).toISOString(),
+    findings: [finding],
+  };
   return { json, text: findingText(finding), exitStatus: 1 };
 }

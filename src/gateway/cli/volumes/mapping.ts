@@ -3,6 +3,7 @@ import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
+import { END_DEVICE_WAIT } from '../../../api/health/health.ts';
 import { ArchipelagoError, refuseReplaced, volumeIdIn } from '../../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystemName } from '../../../integrations/host-device/file-system-names.ts';
 import type {
@@ -20,11 +21,19 @@ import { checkedName } from '../options/volume-names.ts';
 /** `unmap` and `mapped` also work without a node, so they wait for one only briefly. */
 const LOOKUP_TIMEOUT_MS = 10_000;
 
+type ListedDevice = Omit<MappedDevice, 'clusterId'> & { readonly io?: 'waiting' | 'failed' };
+
+const LOSS_CAUSES = { failed: 'its write-back has failed', discarded: 'the unmap was forced' } as const;
+
 interface MapOptions {
   mount?: string;
   fs?: FileSystemName;
   readOnly?: true;
   driver: 'auto' | HostDeviceDriver;
+}
+
+interface UnmapOptions {
+  force?: true;
 }
 
 export function addMappingCommands(volume: Command, session: CliSession): void {
@@ -34,9 +43,9 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
     summary: 'Map a volume to a block device on this host',
     details:
       'Prints the device path; mapping again prints the same path. The device survives daemon restarts, ' +
-      "migrations and resizes. --mount also mounts the volume's file system. A blank volume is formatted first; " +
-      'existing data is never overwritten. A writable mount blocks writes from other hosts until the volume is ' +
-      'unmapped.',
+      'migrations and resizes, and its I/O waits through a full store or a missing node. --mount also mounts the ' +
+      "volume's file system. A blank volume is formatted first; existing data is never overwritten. A writable mount " +
+      'blocks writes from other hosts until the volume is unmapped.',
     options: [
       new Option('--mount <directory>', 'mount the volume on this directory, which must be empty or new'),
       new Option('--fs <type>', 'file system type (default: the existing one, or ext4 for a blank volume)').choices(
@@ -78,15 +87,17 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       return { json: { name, id, device, driver, mount: resolve(path) }, text: device };
     },
   });
-  addLeaf(volume, session, {
+  addLeaf<UnmapOptions>(volume, session, {
     usage: 'unmap <volume>',
     hostOnly: true,
     summary: "Unmap a volume's block device",
     details:
       "Accepts the volume's current name, id:N or the device path. Unmounts a file system that `map --mount` " +
-      'mounted, and releases the volume for other hosts. Fails while the device is in use, and succeeds if the ' +
-      'volume is not mapped.',
-    examples: ['volume unmap disk1', 'volume unmap /dev/nbd0'],
+      'mounted, and releases the volume for other hosts. Fails while the device is in use or its writes wait, and ' +
+      'succeeds if the volume is not mapped. --force ends the wait, even without a node. Stop the programs that use ' +
+      'the device first: one that does not sync gets no error for its lost writes.',
+    options: [new Option('--force', "fail the device's I/O if it waits or is in use; unsynced writes are lost")],
+    examples: ['volume unmap disk1', 'volume unmap /dev/nbd0', 'volume unmap disk1 --force'],
     run: unmap,
   });
   addLeaf(volume, session, {
@@ -94,33 +105,44 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
     hostOnly: true,
     summary: 'List the volumes mapped on this host',
     examples: ['volume mapped', 'volume mapped --json'],
-    async run(call) {
-      const withCurrentName = async (mapped: MappedDevice) => {
-        // If no node responds, fall back to the name at the time of mapping.
-        const volume = await findVolumeOf(withLookupTimeout(call), mapped).catch(() => null);
-        const { clusterId: _, ...fields } = mapped;
-        return { ...fields, name: volume?.name ?? mapped.name };
-      };
-      const devices = await Promise.all((await (await hostDevices(call)).list()).map(withCurrentName));
-      return { json: devices, text: deviceTable(devices) };
-    },
+    run: listMapped,
   });
 }
 
-async function unmap(call: CommandContext<object>): Promise<Result> {
-  const { releaseMapped, unmountMapped } = await import('../../../integrations/host-device/mounted-volumes.ts');
+async function listMapped(call: CommandContext<object>): Promise<Result> {
+  const host = await hostDevices(call);
+  const describe = async (mapped: MappedDevice): Promise<ListedDevice> => {
+    // If no node responds, fall back to the name at the time of mapping.
+    const lookup = findVolumeOf(withLookupTimeout(call), mapped).catch(() => null);
+    const [volume, io] = await Promise.all([lookup, host.stateOf(mapped.id)]);
+    const { clusterId: _, ...fields } = mapped;
+    return { ...fields, name: volume?.name ?? mapped.name, ...(io !== 'ok' && { io }) };
+  };
+  const devices = await Promise.all((await host.list()).map(describe));
+  const advice = devices.some(({ io }) => io === 'waiting')
+    ? `\n\nWaiting I/O continues when the node and the store serve again. ${END_DEVICE_WAIT}`
+    : '';
+  return { json: devices, text: deviceTable(devices) + advice };
+}
+
+async function unmap(call: CommandContext<UnmapOptions>): Promise<Result> {
+  const { releaseMapped } = await import('../../../integrations/host-device/mounted-volumes.ts');
+  const { unmapVolume } = await import('../../../integrations/host-device/unmap.ts');
   const devices = await hostDevices({ api: withLookupTimeout(call), clock: call.clock });
   const wanted = call.args[0]!;
   const mapped = await devices.list();
   // A stale record comes last, because its path may be another volume's by now.
   const target = await identify(withLookupTimeout(call), wanted, [...mapped, ...(await devices.listStale())]);
   const found = mapped.find(({ id }) => id === target?.id);
-  if (target !== undefined) {
-    await unmountMapped(devices, target.id);
-    await devices.detach(target.id);
-  }
   const name = target?.name ?? wanted;
+  let lostWrites = false;
+  const onLoss = (cause: keyof typeof LOSS_CAUSES) => {
+    if (!lostWrites)
+      printDiagnostic(`warning: unsynced writes to '${visible(name)}' are lost: ${LOSS_CAUSES[cause]}`, 'warn');
+    lostWrites = true;
+  };
   if (target !== undefined) {
+    await unmapVolume(devices, target.id, { force: call.options.force === true, clock: call.clock, onLoss });
     await releaseMapped(devices, target.id, call.clock, found === undefined ? withLookupTimeout(call) : null).catch(
       (error: unknown) => {
         const { message } = ArchipelagoError.from(error, 'releasing the volume');
@@ -133,7 +155,7 @@ async function unmap(call: CommandContext<object>): Promise<Result> {
     );
   }
   return {
-    json: { name, id: found?.id ?? null, device: found?.device ?? null },
+    json: { name, id: found?.id ?? null, device: found?.device ?? null, ...(lostWrites ? { lostWrites } : {}) },
     text: found === undefined ? 'The volume was not mapped.' : `Unmapped '${visible(name)}' from ${found.device}.`,
   };
 }
@@ -183,15 +205,16 @@ async function hostDevices(
   return openHostDevices({ api, clock, ...options });
 }
 
-function deviceTable(devices: readonly Omit<MappedDevice, 'clusterId'>[]): string {
+function deviceTable(devices: readonly ListedDevice[]): string {
   if (devices.length === 0) return 'No volume is mapped. Map one with `archipelago volume map NAME`.';
-  const rows = devices.map(({ name, device, driver, readOnly, mounts, kept }) => [
+  const rows = devices.map(({ name, device, driver, readOnly, mounts, kept, io }) => [
     name,
     device,
     driver,
     readOnly ? 'read' : 'read, write',
     mounts.join(', ') || '-',
     kept ? 'yes' : 'NO',
+    io?.toUpperCase() ?? 'ok',
   ]);
-  return table(['VOLUME', 'DEVICE', 'DRIVER', 'ACCESS', 'MOUNTED', 'KEPT'], rows, [], ['ACCESS', 'DRIVER']);
+  return table(['VOLUME', 'DEVICE', 'DRIVER', 'ACCESS', 'MOUNTED', 'KEPT', 'I/O'], rows, [], ['ACCESS', 'DRIVER']);
 }

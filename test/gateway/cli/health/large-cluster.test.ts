@@ -13,7 +13,8 @@ it('lists the voters, some failed learners and the zones', () => {
       Remedy: Check the network, and start host201, host202, host203, host204, host205 and 95 more:
               \`systemctl start archipelago@NODE\` on its host, or \`archipelago up --detach\` for a local
               cluster. If a node is permanently lost, join a replacement with
-              \`archipelago cluster invite\`, then run \`archipelago cluster remove NODE\`.
+              \`archipelago cluster invite\`, then run \`archipelago cluster remove NODE\`. Mapped devices
+              wait for their node; on its host, \`archipelago volume unmap --force\` ends that.
     WARNING [zone-majority] Zone rack1 holds the majority: it has 4 of 7 votes. The cluster stops if that zone fails.
       Remedy: Run nodes that may vote in at least three zones, and set \`zone\` in each node.toml. The
               votes then spread automatically.
