@@ -215,6 +215,9 @@ export const FEATURES = {
   forgottenNodes: 7,
   /** A new cluster can have an encrypted store, whose keys `store-key` replaces. */
   storeKeys: 7,
+
+  /** A close can depend on a volume's revision and clients, which an active-active Cinder needs. */
+  conditionalClose: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

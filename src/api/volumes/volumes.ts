@@ -135,6 +135,10 @@ const volumeInfoView = (z: Zod) =>
       .exactOptional()
       .describe('only while writers use a name from before a rename; since 0.6.0'),
     hold: holdView(z).describe('the open mode'),
+    revision: z
+      .number()
+      .exactOptional()
+      .describe('only on request, from feature level 8 on: it changes with each open, close, label or limit'),
     lostWritesAt: z.string().nullable().describe("when the store's disk or a restore last lost data; ISO 8601"),
     unfencedBytes: z
       .number()
@@ -205,6 +209,8 @@ export const volumeOperations = {
     summary: 'Show a volume or snapshot and its clients',
     role: 'reader',
     params: nameOnly,
+    query: (z) =>
+      z.strictObject({ revision: queryFlag(z, 'include `revision`, for a conditional close; since 0.8.0') }),
     response: volumeInfoView,
   },
   removeVolume: {
@@ -482,6 +488,13 @@ export const lockOperations = {
         node: nodeName(z)
           .optional()
           .describe('default: the responding node; a named node may be down, and its clients can no longer write'),
+        ifRevision: z.coerce
+          .number()
+          .int()
+          .min(0)
+          .optional()
+          .describe("fail with `conflict` if the node has it open, and the volume's `revision` differs; since 0.8.0"),
+        ifUnused: queryFlag(z, 'fail with `in-use` if the node has a client of it, or may have one; since 0.8.0'),
       }),
     response: lockView,
   },

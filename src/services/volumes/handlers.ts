@@ -3,7 +3,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, refuseReplaced, requireFeature } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, refuseReplaced, requireFeature, supports } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -38,8 +38,10 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       const spec = { name, force, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account } as const;
       return createIfMissing(cluster, spec, query, () => createVolume(cluster, { ...body, labels }, null));
     },
-    async volumeInfo({ name }) {
+    async volumeInfo({ name, query }) {
       const record = await cluster.find(name);
+      // The revision must be that of this record's hold and labels, so it is read before the next wait.
+      const revision = registry.revisionsOf(record.id).settings;
       const [view, listed] = await Promise.all([viewVolumeInDetail(cluster, record), listClients(cluster, record)]);
       const unresponsiveNodes = [...new Set([...(view.unresponsiveNodes ?? []), ...listed.unresponsiveNodes])];
       return {
@@ -48,6 +50,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         attached: listed.attached,
         ...formerNamesView(registry, record),
         hold: holdView(record),
+        ...(query.revision && supports(registry.level, 'conditionalClose') && { revision }),
         lostWritesAt: record.lostWrites?.noticedAt ?? null,
       };
     },

@@ -3,8 +3,8 @@
  * data process has applied it. The response waits for that.
  */
 import type { LockView } from '../../api/admin.ts';
-import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, type LivenessEpoch, retryUntil, supports } from '../../base/index.ts';
+import type { AdminHandlers, Input } from '../../api/handlers.ts';
+import { ArchipelagoError, type LivenessEpoch, requireFeature, retryUntil, supports } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from '../../cluster/cluster-access.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale } from './changing.ts';
@@ -43,6 +43,7 @@ export function lockHandlers(cluster: ClusterAccess) {
         const { id, hold } = record;
         const node = query.node ?? self;
         const holder = hold?.holders.find((each) => each.node === node);
+        await checkConditions(cluster, change, holder?.node, query);
         // An earlier request may have ended the hold and then failed. The caller takes "not open" for its success.
         if (holder === undefined) await completeSealRequest(cluster, record);
         if (query.ifOpen && holder === undefined) {
@@ -56,6 +57,7 @@ export function lockHandlers(cluster: ClusterAccess) {
           query.node !== undefined &&
           blocksOthers &&
           (await cluster.tryNode(node, 'clients', { id, name: record.name }))?.length !== 0;
+        if (mustFence && query.ifUnused) throw usedOpenError(record, node);
         return mustFence
           ? apply(cluster, change, { type: 'revoke', id, holder: node })
           : apply(cluster, change, { type: 'close', id, node }, node);
@@ -83,6 +85,31 @@ export function lockHandlers(cluster: ClusterAccess) {
         return view;
       }),
   } satisfies Partial<AdminHandlers>;
+}
+
+/** Checks the conditions of a close. They are met if the open has ended, so that a retry succeeds. */
+async function checkConditions(
+  cluster: ClusterAccess,
+  change: VolumeChange,
+  node: string | undefined,
+  { ifRevision, ifUnused }: Input<'closeVolume'>['query'],
+): Promise<void> {
+  if (ifRevision === undefined && !ifUnused) return;
+  requireFeature(cluster.registry.level, 'conditionalClose', 'a conditional close');
+  if (node === undefined) return;
+  if (ifRevision !== undefined) change.requireRevision(ifRevision);
+  if (!ifUnused) return;
+  // This fails closed: the node must respond, and must not be waiting for a client from before its restart.
+  const { record } = change;
+  const stats = await cluster.tryNode(node, 'stats', { ids: [record.id] });
+  const isUsed = stats?.some(({ id, clients, awaitsClients }) => id === record.id && (clients > 0 || awaitsClients));
+  if (isUsed ?? true) throw usedOpenError(record, node);
+}
+
+function usedOpenError({ name }: VolumeRecord, node: string): ArchipelagoError {
+  return new ArchipelagoError('in-use', `node ${node} has a client of volume '${name}', or may have one`, {
+    hint: 'stop the client; a close without ifUnused fences it',
+  });
 }
 
 function livenessEpochOf(cluster: ClusterAccess, name: string): LivenessEpoch {

@@ -26,6 +26,14 @@ export class VolumeChange {
     refuseAbandoned(signal);
   }
 
+  /** Throws unless the lookup has found this revision of the settings. The basis extends that check to the commit. */
+  requireRevision(revision: number): void {
+    const { settings } = this.revisions;
+    if (settings === revision) return;
+    const message = `volume '${this.record.name}' has the revision ${settings}, not ${revision}`;
+    throw new ArchipelagoError('conflict', message, { hint: 'read the volume again, and decide by its new state' });
+  }
+
   async propose<Type extends BoundType>(command: Command & { type: Type }): Promise<CommandValues[Type]> {
     refuseAbandoned(this.signal);
     return this.cluster.propose<Type>({ ...command, ...this.basisField });
