@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import functools
 import importlib
+import inspect
 from typing import Any
 
 from archipelago_openstack.connector import register_connector
@@ -40,4 +41,7 @@ def __getattr__(name: str) -> object:
     module = f"cinder.backup.drivers.{MODULES[name]}"
     # Cinder restores and deletes only the backups with the configured driver's name, or with a former name of it.
     manager.MAPPING[f"{module}.{name}"] = f"{__name__}.{name}"
-    return type(name, (_ChainRestore, getattr(importlib.import_module(module), name)), {"__module__": __name__})
+    driver = getattr(importlib.import_module(module), name)
+    if list(inspect.signature(driver.restore).parameters) != list(inspect.signature(_ChainRestore.restore).parameters):
+        raise TypeError(f"{module}.{name}.restore has new arguments; upgrade archipelago-openstack")
+    return type(name, (_ChainRestore, driver), {"__module__": __name__})

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from cinder import exception
+from cinder import coordination, exception
 from cinder.volume import configuration, driver, volume_utils
 from oslo_config import cfg
 
@@ -16,6 +16,7 @@ from archipelago_openstack import PROTOCOL
 from archipelago_openstack.cinder import existing, groups
 from archipelago_openstack.cinder.connections import Connections
 from archipelago_openstack.cinder.images import Images
+from archipelago_openstack.cinder.interfaces import check_interfaces
 from archipelago_openstack.cinder.options import OPTIONS, create_api
 from archipelago_openstack.cinder.volume_types import check_type
 from archipelago_openstack.cinder.volumes import GIB, PROJECT_LABEL, Volumes, name_of
@@ -25,6 +26,10 @@ from archipelago_openstack.errors import ArchipelagoError
 LOG = logging.getLogger(__name__)
 
 FEATURE_LEVEL = 7
+# Several services need the conditional close.
+ACTIVE_ACTIVE_LEVEL = 8
+# Spans all services, so that two records cannot both take one existing entry.
+MANAGE_LOCK = "archipelago-manage"
 
 cfg.CONF.register_opts(OPTIONS, group=configuration.SHARED_CONF_GROUP)
 register_connector()
@@ -41,6 +46,7 @@ def cinder_errors() -> Iterator[None]:
 
 class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
     VERSION = importlib.metadata.version("archipelago-openstack")
+    SUPPORTS_ACTIVE_ACTIVE = True
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -52,6 +58,7 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
 
     @cinder_errors()
     def do_setup(self, context: Any) -> None:
+        check_interfaces(ArchipelagoDriver)
         options = self.configuration
         self._api = create_api(options)
         self._volumes = Volumes(self._api)
@@ -61,13 +68,15 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
     @cinder_errors()
     def check_for_setup_error(self) -> None:
         level = self._api.get("cluster")["level"]
-        if level < FEATURE_LEVEL:
-            message = f"the driver needs feature level {FEATURE_LEVEL}, and the cluster is at {level}"
+        needed = ACTIVE_ACTIVE_LEVEL if self.cluster_name else FEATURE_LEVEL
+        if level < needed:
+            subject = "with Cinder's option `cluster`, the driver" if self.cluster_name else "the driver"
+            message = f"{subject} needs feature level {needed}, and Archipelago is at {level}"
             raise ArchipelagoError("conflict", message, "upgrade it, and run `archipelago cluster upgrade --finish`")
         if self._api.get("whoami")["role"] == "reader":
             raise ArchipelagoError("forbidden", "the token in archipelago_token_file must have the role operator")
-        # Cinder sends no request before this method has returned.
-        self._connections.close_abandoned(self.host)
+        # This service gets no request before this method has returned, but the others of its cluster do.
+        self._connections.clean_up(self.cluster_name or self.host, is_start=True, is_alone=not self.cluster_name)
 
     def _update_volume_stats(self) -> None:
         stats = {
@@ -94,7 +103,7 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
             stats.update(backend_state="down", total_capacity_gb=0, free_capacity_gb=0)
         else:
             stats.update(backend_state="up")
-            self._connections.reconcile()
+            self._connections.clean_up(self.cluster_name or self.host)
         self._stats = stats
 
     def _read_location(self) -> str:
@@ -274,6 +283,7 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
         return existing.size_in_gib(existing.inspect(self._volumes, volume, existing_ref))
 
     @cinder_errors()
+    @coordination.synchronized(MANAGE_LOCK)  # type: ignore[misc]
     def manage_existing(self, volume: Any, existing_ref: dict[str, str]) -> dict[str, str]:
         return existing.manage(self._volumes, volume, existing_ref)
 
@@ -291,6 +301,7 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
         return existing.size_in_gib(existing.inspect(self._volumes, snapshot, existing_ref))
 
     @cinder_errors()
+    @coordination.synchronized(MANAGE_LOCK)  # type: ignore[misc]
     def manage_existing_snapshot(self, snapshot: Any, existing_ref: dict[str, str]) -> dict[str, str]:
         return existing.manage(self._volumes, snapshot, existing_ref)
 

@@ -15,7 +15,8 @@ from archipelago_openstack.nova.volume import VolumeDriver
 
 LOG = logging.getLogger(__name__)
 
-TESTED_RELEASES = {"31": "2025.1"}
+# The major versions of Nova whose source the driver was compared with.
+RELEASES = {"29": "2024.1", "30": "2024.2", "31": "2025.1", "32": "2025.2", "33": "2026.1", "34": "2026.2"}
 
 
 def install_hooks() -> None:
@@ -29,9 +30,9 @@ def install_hooks() -> None:
         raise exception.InternalError(
             f"The Archipelago driver does not work with Nova {nova_version}: {error!r}. Upgrade archipelago-openstack."
         ) from error
-    if nova_version.partition(".")[0] not in TESTED_RELEASES:
-        tested = ", ".join(f"{major} ({release})" for major, release in TESTED_RELEASES.items())
-        LOG.warning("The Archipelago driver is not tested with Nova %s, but only with %s", nova_version, tested)
+    if nova_version.partition(".")[0] not in RELEASES:
+        first, *_, last = RELEASES.values()
+        LOG.warning("The Archipelago driver is not tested with Nova %s; use %s to %s", nova_version, first, last)
 
 
 def _check_hooks() -> None:

@@ -6,7 +6,15 @@ import { AdminClient } from '../../api/client/client.ts';
 import { remoteEndpoint } from '../../api/client/remote.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import { hasRole } from '../../api/roles.ts';
-import { ArchipelagoError, type Clock, FEATURES, isSystemError, pathExists, supports } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  FEATURES,
+  type Feature,
+  isSystemError,
+  pathExists,
+  supports,
+} from '../../base/index.ts';
 import { NBD_ALIAS } from '../../daemon/nbd-alias.ts';
 import { isTrue, parseIni, parseList } from '../../integrations/openstack/ini.ts';
 import {
@@ -109,13 +117,20 @@ async function checkBackend(cinder: Sections, name: string, host: Host, clock: C
   if (!addresses.every(isSocketPath))
     findings.push(...checkSecret('cinder', subject, options, 'archipelago_token_file'));
   if (!addresses.every(isSocketPath) && !exists(options['archipelago_token_file'])) return findings;
-  const results = await Promise.all(addresses.map((address) => checkApi(subject, address, options, clock)));
+  const feature = cinder['DEFAULT']?.['cluster'] ? 'conditionalClose' : 'cloneOptions';
+  const results = await Promise.all(addresses.map((address) => checkApi(subject, address, options, feature, clock)));
   // The nodes agree on the token and the level.
   return [...findings, ...new Map(results.flat().map((each) => [each.finding, each])).values()];
 }
 
 /** Connects as the driver does, with its token and the authorities of the system. */
-async function checkApi(subject: string, address: string, options: Options, clock: Clock): Promise<Finding[]> {
+async function checkApi(
+  subject: string,
+  address: string,
+  options: Options,
+  feature: Feature,
+  clock: Clock,
+): Promise<Finding[]> {
   const findings: Finding[] = [];
   const env = {
     ARCHIPELAGO_URL: address,
@@ -135,8 +150,8 @@ async function checkApi(subject: string, address: string, options: Options, cloc
     const publishes = isTrue(options['archipelago_image_locations']);
     const flags = bucket ? ` --bucket ${bucket}${publishes ? ' --publish' : ''}` : '';
     const create = `Replace it: \`archipelago token create NAME --role operator${flags}\`.`;
-    if (!supports(level, 'cloneOptions')) {
-      const finding = `${subject} needs feature level ${FEATURES.cloneOptions}, but the cluster is at ${level}.`;
+    if (!supports(level, feature)) {
+      const finding = `${subject} needs feature level ${FEATURES[feature]}, but the cluster is at ${level}.`;
       findings.push(
         error(CHECK, finding, NO_VOLUMES, 'Upgrade all nodes, and run `archipelago cluster upgrade --finish`.'),
       );

@@ -1,14 +1,16 @@
 """Attachments, fencing, and the races between Cinder's database and the driver."""
 
+import contextlib
 import socket
 import uuid
 from unittest import mock
 
 import eventlet
+from archipelago_openstack.cinder.opens import parse_marks
 from archipelago_openstack.disk import Disk
 from archipelago_openstack.errors import ArchipelagoError
-from cinder import context, exception, objects
-from cinder_services import CinderTest
+from cinder import compute, context, exception, objects
+from cinder_services import CinderTest, eventually
 from eventlet.event import Event
 
 from cluster import GIB, admin, names, read, show, socket_of
@@ -22,9 +24,25 @@ def open_nodes(volume):
     return sorted(show(volume.name)["hold"]["sticky"])
 
 
+def marks_of(volume):
+    return parse_marks(show(volume.name)["labels"])
+
+
+def without_local_locks():
+    """Two services share none."""
+    return mock.patch("archipelago_openstack.cinder.connections._lock", lambda _: contextlib.nullcontext())
+
+
 class Attachments(CinderTest):
     def create_shared(self):
         return self.create(volume_type=self.create_type(multiattach="<is> True"))
+
+    def new_driver(self, **options):
+        """Starts the driver of another service of this backend."""
+        driver = type(self.driver)(configuration=self.driver.configuration, host="other@first", **options)
+        driver.do_setup(self.context)
+        driver.check_for_setup_error()
+        return driver
 
     def assert_fenced(self, guest):
         with self.assertRaises(OSError), guest:
@@ -135,31 +153,167 @@ class Attachments(CinderTest):
     def test_keeps_the_open_of_an_attachment_of_the_old_api(self):
         volume = self.create()
         self.api.attach(self.context, volume, str(uuid.uuid4()), None, "/dev/vdb", "rw")
-        with mock.patch("archipelago_openstack.cinder.connections.RECORDING_SECONDS", 0):
-            self.driver.initialize_connection(volume, {"host": "compute2"})
-        self.driver.get_volume_stats(refresh=True)
+        self.driver.initialize_connection(volume, {"host": "compute2"})
+        with mock.patch("archipelago_openstack.cinder.opens.MARK_SECONDS", -1):
+            self.driver.get_volume_stats(refresh=True)
         self.assertEqual(open_nodes(volume), ["n2"])
 
-    def detach_concurrently(self, volume):
-        """Both calls of the driver precede both changes of the database. Returns a guest of that host."""
-        attachments = [self.attach(volume, "compute2") for _ in range(2)]
+    def test_concurrent_detaches_fence_at_once(self):
+        """Both calls precede both changes of the database."""
+        volume = self.create_shared()
+        first, second = (self.attach(volume, "compute2") for _ in range(2))
+        guest = connect(first)
+        for _ in "request", "repetition":
+            self.driver.terminate_connection(volume, first.connector)
+        guest.write(b"alive")
+        self.new_driver().terminate_connection(volume, second.connector)
+        self.assert_fenced(guest)
+        self.assertEqual(marks_of(volume), [])
+
+    def attach_as_0_7_0(self, volume):
+        """That version has set no mark, and no tag in the connector."""
+        admin.post("volumes", volume.name, "open", body={"shared": True, "sticky": True, "node": "n2"})
+        export = admin.get("volumes", volume.name, "uri", node="n2", bound="true")["guestExport"]
+        attachment = self.api.attachment_create(self.context, self.reload(volume), str(uuid.uuid4()))
+        attachment.connector, attachment.connection_info = {"host": "compute2"}, {"node": "n2", "export": export}
+        attachment.save()
+        attachment.finish_attach(attachment.instance_uuid, "compute2", "/dev/vdb")
+        return objects.VolumeAttachment.get_by_id(self.context, attachment.id)
+
+    def test_detaches_the_attachments_of_the_previous_version(self):
+        volume = self.create_shared()
+        attachments = [self.attach_as_0_7_0(volume), self.attach_as_0_7_0(volume), self.attach(volume, "compute2")]
+        self.driver.check_for_setup_error()
+        guest = connect(attachments[0])
+        for index in 0, 2, 1:
+            guest.write(b"alive")
+            self.detach(attachments[index])
+        self.assert_fenced(guest)
+
+    def test_concurrent_detaches_of_the_previous_version_fence_at_the_next_attachment(self):
+        volume = self.create_shared()
+        attachments = [self.attach_as_0_7_0(volume) for _ in range(2)]
         guest = connect(attachments[0])
         for each in attachments:
             self.driver.terminate_connection(volume, each.connector)
         for each in attachments:
-            objects.VolumeAttachment.get_by_id(self.context, each.id).destroy()
-        self.assertEqual(open_nodes(volume), ["n2"])
-        return guest
-
-    def test_concurrent_detaches_fence_at_the_next_attachment(self):
-        volume = self.create_shared()
-        guest = self.detach_concurrently(volume)
-        self.attach(volume, "compute3")
+            each.destroy()
+        self.driver.get_volume_stats(refresh=True)
+        guest.write(b"alive")
+        self.new_driver().initialize_connection(volume, {"host": "compute3"})
         self.assert_fenced(guest)
 
-    def test_concurrent_detaches_fence_at_the_next_report(self):
-        guest = self.detach_concurrently(self.create_shared())
-        self.assertEqual(self.driver.get_volume_stats(refresh=True)["backend_state"], "up")
+    def test_a_detach_leaves_an_open_that_another_service_has_just_renewed(self):
+        volume = self.create_shared()
+        first, other, later = self.attach(volume, "compute2"), self.new_driver(), []
+        second = self.api.attachment_create(self.context, self.reload(volume), str(uuid.uuid4()))
+        post = self.driver._api.post
+
+        def attach_before_the_close(*route, **options):
+            if route[2] == "close" and not later:
+                connector = {"host": "compute2"}
+                later.append(other.initialize_connection(volume, connector)["data"]["export"])
+                second.connector = connector
+                second.save()
+            return post(*route, **options)
+
+        with without_local_locks(), mock.patch.object(self.driver._api, "post", attach_before_the_close):
+            self.detach(first)
+        with Disk(socket_of("n2"), later[0]) as guest:
+            guest.write(b"alive")
+
+    def test_works_without_conditions_on_a_node_of_the_previous_version(self):
+        volume, request = self.create(), self.driver._api.request
+
+        def refuse_new_parameters(method, path, query, *rest, **options):
+            if {"revision", "ifRevision", "ifUnused"} & set(query):
+                raise ArchipelagoError("invalid-argument", "unknown parameter")
+            return request(method, path, query, *rest, **options)
+
+        with mock.patch.object(self.driver._api, "request", refuse_new_parameters):
+            lost, attachment = self.attach(self.create(), "compute2"), self.attach(volume, "compute2")
+            lost.destroy()
+            guests = [connect(lost), connect(attachment)]
+            self.driver.check_for_setup_error()
+            self.detach(attachment)
+        with guests[0]:
+            guests[0].write(b"alive")
+        self.assert_fenced(guests[1])
+
+    def test_a_detach_fences_although_a_killed_service_has_left_a_mark(self):
+        volume, instance = self.create(), str(uuid.uuid4())
+        old = self.attach(volume, "compute2", instance)
+        guest = connect(old)
+        self.api.attachment_create(self.context, self.reload(volume), instance)
+        self.new_driver().initialize_connection(volume, {"host": "compute2"})
+        with mock.patch("archipelago_openstack.cinder.connections.RECORDING_SECONDS", 1):
+            self.detach(old)
+        self.assert_fenced(guest)
+
+    def test_no_clean_up_closes_an_open_with_a_client(self):
+        volume = self.create()
+        attachment, get = self.attach(volume, "compute2"), self.driver._api.get
+        attachment.destroy()
+
+        def hide_clients(*path, **query):
+            """The client connects after the driver's own check."""
+            return {**get(*path, **query), "attached": []} if len(path) == 2 else get(*path, **query)
+
+        with connect(attachment) as guest, mock.patch.object(self.driver._api, "get", hide_clients):
+            self.driver.get_volume_stats(refresh=True)
+            self.driver.check_for_setup_error()
+            guest.write(b"alive")
+        eventually(lambda: self.driver.get_volume_stats(refresh=True) and open_nodes(volume) == [])
+
+    def test_a_report_removes_the_marks_and_leaves_the_opens_of_an_operator(self):
+        volume = self.create()
+        self.attach(volume, "compute2")
+        admin.post("volumes", volume.name, "open", body={"shared": True, "sticky": True, "node": "n3"})
+        self.driver.get_volume_stats(refresh=True)
+        self.assertEqual((open_nodes(volume), marks_of(volume)), (["n2", "n3"], []))
+
+    def test_a_start_in_a_cluster_leaves_the_connections_of_the_other_services(self):
+        volume = self.create()
+        volume.cluster_name = "cluster@first#first"
+        volume.save()
+        self.api.attachment_create(self.context, self.reload(volume), str(uuid.uuid4()))
+        self.driver.initialize_connection(volume, {"host": "compute2"})
+        other = self.new_driver(cluster_name="cluster@first")
+        self.assertEqual(open_nodes(volume), ["n2"])
+        with mock.patch("archipelago_openstack.cinder.opens.MARK_SECONDS", -1):
+            other.get_volume_stats(refresh=True)
+        self.assertEqual((open_nodes(volume), marks_of(volume)), ([], []))
+
+    def test_a_retype_leaves_the_open_of_an_idle_guest_at_every_step(self):
+        instance = str(uuid.uuid4())
+        volume = self.create(volume_type=self.create_type(volume_backend_name="second"))
+        old = self.attach(volume, "compute2", instance)
+        # Between two backends on one cluster, only a change of the QoS spec makes Cinder copy the volume.
+        new_type = self.create_type(qos={"consumer": "back-end", "total_iops_sec": "10000"})
+        swap = compute.API().update_server_volume
+        swap.reset_mock()
+        self.api.retype(self.context, self.reload(volume), new_type.id, "on-demand")
+        eventually(lambda: swap.called)
+        target = objects.Volume.get_by_id(self.context, swap.call_args.args[3])
+        new, save, moved = self.attach(target, "compute2", instance), objects.VolumeAttachment.save, Event()
+        self.detach(old)
+
+        def clean_up_before_the_move(attachment):
+            self.driver.check_for_setup_error()
+            save(attachment)
+            moved.send()
+
+        # The deletion of the temporary record would take along an attachment that has not moved yet.
+        with (
+            mock.patch.object(objects.VolumeAttachment, "save", clean_up_before_the_move),
+            mock.patch("cinder.volume.rpcapi.VolumeAPI.delete_volume"),
+        ):
+            self.api.migrate_volume_completion(self.context, self.reload(volume), self.reload(target), False)
+        self.assertTrue(moved.ready())
+        self.driver.get_volume_stats(refresh=True)
+        guest = connect(new)
+        guest.write(b"alive")
+        self.detach(new)
         self.assert_fenced(guest)
 
     def test_a_forced_detach_closes_all_hosts(self):
