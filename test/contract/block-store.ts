@@ -10,6 +10,7 @@ import { blockStoreRandomContract } from './block-store-random.ts';
 import { blockStoreRangesContract } from './block-store-ranges.ts';
 import { blockStoreSharingContract } from './block-store-sharing.ts';
 import { blockStoreStatusRecordContract } from './block-store-status-records.ts';
+import { blockStoreSubPageContract } from './block-store-sub-page.ts';
 import {
   done,
   eachTest,
@@ -43,6 +44,7 @@ export function blockStoreContract(name: string, open: () => Promise<StoreUnderT
   describe(`${name}: objects`, () => objectContract(open, promises));
   describe(`${name}: concurrency and ordering`, () => concurrencyContract(open));
   blockStoreRangesContract(name, open);
+  blockStoreSubPageContract(name, open, promises);
   blockStoreFencingContract(name, open, promises);
   blockStoreLogContract(name, open, promises);
   blockStoreGcContract(name, open);

@@ -9,7 +9,10 @@ import { ArchipelagoError, type Installation, installation } from '../../base/in
 /** An opaque cluster handle of the binding. */
 export type NativeCluster = { readonly brand: 'NativeCluster' };
 
-/** The steps of a mutation, in execution order. The values must match those in the binding. */
+/**
+ * The steps of a mutation, in execution order. The values must match those in the binding. `operation-shapes.ts` limits
+ * their combinations.
+ */
 export const CREATE_EXCLUSIVE = 1;
 /** Requires the stored epoch to equal the value passed as the length. */
 export const SUCCEED = 2;
@@ -22,7 +25,7 @@ export const GUARD = 4;
 export const STAMP = 8;
 /** Sets an allocation hint with the expected object size. */
 export const HINT = 16;
-/** Truncates to the offset before anything is written. */
+/** Truncates to the offset. */
 export const CUT = 32;
 export const WRITE = 64;
 export const WRITE_FULL = 128;
@@ -50,7 +53,7 @@ export const SEGMENTS_ATTRIBUTE = 1;
 export const MAPS_POOL = 0;
 export const BLOCKS_POOL = 1;
 
-/** Several ranges of an object: offsets and non-empty buffers in turn. A `WRITE` applies them in this order. */
+/** Several ranges of an object: offsets and non-empty buffers in turn. */
 export type Extents = readonly (number | Uint8Array)[];
 
 export interface NativeBinding {

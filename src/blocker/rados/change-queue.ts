@@ -13,6 +13,7 @@ import { isOutOfSpace } from '../../base/index.ts';
 import type { StoreWaiter } from '../store.ts';
 import { type Extents, GUARD, WRITE } from './binding.ts';
 import { STREAM_OPERATION_BYTES } from './limits.ts';
+import { Runs } from './operation-shapes.ts';
 
 /** A write of this size goes alone and does not wait, so that its transfer overlaps the previous commit. */
 const LARGE_WRITE_BYTES = 1 << 20;
@@ -110,11 +111,13 @@ export class ChangeQueue {
 
   /** Returns the number of small writes at the head that fit into one operation. */
   private countJoinable(): number {
+    const runs = new Runs();
     let count = 0;
     let bytes = 0;
     for (const change of this.waiting) {
       bytes += change.length;
       if (!isJoinable(change) || count === MAX_JOINED_WRITES || bytes > MAX_JOINED_BYTES) break;
+      if (!runs.tryAdd(change.offset, change.length)) break;
       count++;
     }
     return count;

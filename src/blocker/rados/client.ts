@@ -14,6 +14,7 @@ import { assert, type Clock, type Log, pause, type Timer, type VolumeId } from '
 import { BLOCK, type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
 import { BLOCKLISTED, CLOSED, connectError } from './errors.ts';
 import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, streamLimits, WRITE_SLOTS, writeLimits } from './limits.ts';
+import { assertShape } from './operation-shapes.ts';
 import { StreamLimiter } from './stream-limiter.ts';
 import { Window, type WindowLimits } from './window.ts';
 
@@ -215,6 +216,7 @@ export class RadosClient {
       return;
     }
     const { steps, epoch, length, expectedBytes } = operation;
+    assertShape(steps, extents);
     const data = extents ?? bytes;
     this.binding.mutate(cluster, slot, kind, first, second, steps, epoch, offset, length, data, expectedBytes);
   }

@@ -21,6 +21,7 @@ import { type Change, ChangeQueue, type ChangeTarget } from './change-queue.ts';
 import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import { STREAM_OPERATION_BYTES } from './limits.ts';
+import { extentsOfWrites } from './operation-shapes.ts';
 import type { RadosVolumeStore } from './volume-store.ts';
 
 /** An allocation hint for the OSD: this is the default block size, and an object never exceeds its block. */
@@ -100,7 +101,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
   }
 
   createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
-    return this.change(CREATE, 0, measureRanges(ranges), extentsOf(ranges), waiter);
+    return this.change(CREATE, 0, measureRanges(ranges), extentsOfWrites(ranges), waiter);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
@@ -146,12 +147,8 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
       if (first.data instanceof Uint8Array) operation.bytes = first.data;
       else operation.extents = first.data;
     } else {
-      const extents: (number | Uint8Array)[] = [];
-      for (const { offset, length, data } of changes) {
-        extents.push(offset, data as Uint8Array);
-        operation.length += length;
-      }
-      operation.extents = extents;
+      for (const { length } of changes) operation.length += length;
+      operation.extents = extentsOfWrites(changes.map(({ offset, data }) => ({ offset, bytes: data as Uint8Array })));
     }
     this.client.submit(operation);
   }
@@ -211,7 +208,7 @@ export function immutableObject(
 
 /**
  * Replaces or creates the object in one atomic operation, which keeps its epoch. Further operations turn its zeros into
- * holes: in an erasure-coded pool of Ceph 20, a truncation and writes in one operation can corrupt the object.
+ * holes, because `operation-shapes.ts` allows no truncation beside writes.
  */
 export async function restoreBlock(client: RadosClient, { generation, index }: ObjectName, bytes: Uint8Array) {
   const run = async (steps: number, offset: number, length: number) => {

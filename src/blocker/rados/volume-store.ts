@@ -45,8 +45,8 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   private listed: readonly number[];
   /** The most recently started update of the segment list. */
   private listing: Promise<void> = Promise.resolve();
-  /** The segments whose objects are known to exist. */
-  private readonly existing: Set<number>;
+  /** The segments whose objects are known to exist, with their lengths. Null while the length is unknown. */
+  private readonly lengths: Map<number, number | null>;
   private inFlight = 0;
   private whenIdle: (() => void) | null = null;
   private closing: Promise<void> | null = null;
@@ -65,7 +65,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     this.volume = volume;
     this.epoch = epoch;
     this.listed = [...log.listed];
-    this.existing = new Set(log.listed);
+    this.lengths = new Map(log.segments.map(({ number, bytes }) => [number, bytes.byteLength]));
     this.ended = ended;
   }
 
@@ -86,8 +86,8 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     evenWhenFull = false,
   ): boolean {
     if (this.failure !== null) return refuse(waiter, this.failure);
-    if (!this.existing.has(segment)) {
-      this.createSegment(segment).then(
+    if (this.lengths.get(segment) !== position) {
+      this.prepareSegment(segment, position).then(
         () => this.append(segment, position, bytes, waiter, evenWhenFull),
         (error: unknown) => waiter.storeDone(error as ArchipelagoError),
       );
@@ -105,13 +105,14 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     evenWhenFull: boolean,
   ): void {
     this.operationStarted();
+    this.lengths.set(segment, null);
     const operation = this.client.take(this);
     operation.waiter = waiter;
     operation.volume = this.volume;
     operation.kind = JOURNAL;
     operation.first = this.volume;
     operation.second = segment;
-    operation.steps = GUARD | CUT | WRITE | (evenWhenFull ? EVEN_WHEN_FULL : 0);
+    operation.steps = GUARD | WRITE | (evenWhenFull ? EVEN_WHEN_FULL : 0);
     operation.epoch = this.epoch;
     operation.offset = position;
     operation.bytes = bytes;
@@ -121,19 +122,27 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   /** Handles the completion of an append. */
   completed(operation: RadosOperation, result: number): void {
     const waiter = operation.waiter as StoreWaiter;
+    if (result >= 0) this.lengths.set(operation.second, operation.offset + operation.sizeBytes);
     this.operationEnded();
     waiter.storeDone(result < 0 ? this.errorOf(result, 'appending to the journal') : null);
   }
 
-  /** Adds the segment to the list first, then creates its object. */
-  private createSegment(segment: number): Promise<void> {
+  /** Makes the segment exist and end at `position`. A truncation must not share an operation with the append. */
+  private prepareSegment(segment: number, position: number): Promise<void> {
     return this.during(async () => {
-      await this.changeList((listed) =>
-        listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b),
-      );
-      await this.mutate(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null, 'creating a journal segment', EXISTS);
-      this.existing.add(segment);
+      if (!this.lengths.has(segment)) await this.createSegment(segment);
+      if (this.lengths.get(segment) === position) return;
+      const result = await this.send(JOURNAL, segment, GUARD | CUT, null, position);
+      if (result < 0) throw this.errorOf(result, 'truncating the journal');
     });
+  }
+
+  /** Adds the segment to the list first, then creates its object. */
+  private async createSegment(segment: number): Promise<void> {
+    await this.changeList((listed) => (listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b)));
+    const result = await this.send(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null);
+    if (result < 0 && result !== EXISTS) throw this.errorOf(result, 'creating a journal segment');
+    this.lengths.set(segment, result === EXISTS ? null : 0);
   }
 
   /**
@@ -159,7 +168,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
         gone.map((number) => this.mutate(JOURNAL, number, GUARD | REMOVE, null, 'removing a journal segment', MISSING)),
       );
       await this.changeList((listed) => listed.filter((number) => !gone.includes(number)));
-      for (const number of gone) this.existing.delete(number);
+      for (const number of gone) this.lengths.delete(number);
     });
   }
 
@@ -268,16 +277,21 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     what: string,
     tolerated = 0,
   ): Promise<void> {
-    const result = await this.client.run((operation) => {
+    const result = await this.send(kind, segment, steps, bytes);
+    if (result < 0 && result !== tolerated) throw this.errorOf(result, what);
+  }
+
+  private send(kind: number, segment: number, steps: number, bytes: Uint8Array | null, offset = 0): Promise<number> {
+    return this.client.run((operation) => {
       operation.volume = this.volume;
       operation.kind = kind;
       operation.first = this.volume;
       operation.second = segment;
       operation.steps = steps | EVEN_WHEN_FULL;
       operation.epoch = this.epoch;
+      operation.offset = offset;
       operation.bytes = bytes;
     });
-    if (result < 0 && result !== tolerated) throw this.errorOf(result, what);
   }
 
   private errorOf(result: number, what: string): ArchipelagoError {

@@ -53,7 +53,14 @@ it('an owner creates no segment that it could not list, because a takeover would
     operations.push(operation);
     return operation.steps & SET_SEGMENTS ? -1 : 0;
   };
-  const store = new RadosVolumeStore({ run } as never, ID, epochOf(1), { listed: [] } as never, null, () => undefined);
+  const store = new RadosVolumeStore(
+    { run } as never,
+    ID,
+    epochOf(1),
+    { listed: [], segments: [] } as never,
+    null,
+    () => undefined,
+  );
   await expect(done((waiter) => store.appendJournal(1, 0, Uint8Array.of(1), waiter))).rejects.toThrow('listing');
   expect(operations).toMatchObject([{ kind: HEADER }]);
 });
