@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
-# With --long it also installs Ganeti and OpenStack hosts, Kubernetes, Firefox, LemonLDAP::NG, S3 servers and S3 applications, which only `npm run test:long` uses. That needs micromamba.
+# With --long it also installs Ganeti and OpenStack hosts, Ceph 20, Kubernetes, Firefox, LemonLDAP::NG, S3 servers and S3 applications, which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
 
 case "$*" in
@@ -100,7 +100,7 @@ done
 "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download
 "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download openstack
 if [ -n "$micromamba" ]; then
-  for variant in debian-12 debian-13 openstack-cloud; do "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download "$variant"; done
+  for variant in debian-12 debian-13 openstack-cloud ceph-20; do "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download "$variant"; done
 fi
 
 # The programs of test/e2e/support/kubernetes. They run only inside such a host.

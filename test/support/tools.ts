@@ -15,6 +15,7 @@ export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34
 export const LEMONLDAP = '/usr/local/share/archipelago-lemonldap';
 /** Only the long tier needs these, so the command installs them with `--long`. */
 export const LONG_TOOLS = [
+  'ceph-20',
   'firefox-esr',
   'garage',
   'host-variants',
@@ -37,6 +38,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'perl-json': ['perl', '-MJSON', '-e1'],
   'python3-boto3': ['/usr/bin/python3', '-c', 'import boto3'],
   'python3-cryptography': ['/usr/bin/python3', '-c', 'import cryptography'],
+  'ceph-20': ['test', '-e', '/var/cache/archipelago-hosts/ceph-20/downloaded'],
   // Ganeti's disk classes, in either location.
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
