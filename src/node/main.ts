@@ -1,6 +1,7 @@
 /** The executable. It gives the CLI the commands that start and stop daemons, and imports each one lazily. */
 import { fileURLToPath } from 'node:url';
 import type { CliHandlers, StartOptions } from '../api/host/commands.ts';
+import { installation } from '../base/index.ts';
 import { systemClock } from '../daemon/clock.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { CONTROL_NODE_FLAGS } from '../daemon/flags.ts';
@@ -125,6 +126,9 @@ const handlers: CliHandlers = {
     });
   },
 };
+
+const { kind, directory } = installation();
+if (kind === 'npm') (await import('../setup/native-libraries.ts')).buildNativeLibraries(directory);
 
 const status = await runCli(process.argv.slice(2), { handlers, clock: systemClock, version });
 // Handles that a daemon opened before its start failed could keep it alive, and its service manager would never restart

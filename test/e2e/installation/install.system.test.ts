@@ -69,6 +69,9 @@ async function installAndUse(origin: keyof typeof ORIGINS, node: keyof typeof NO
   const archipelago = (...args: string[]) => user('archipelago', ...args);
   atTestEnd(() => archipelago('down'));
   await archipelago('up', '--detach');
+  const libraries = (root: string) => globSync('build/*.node', { cwd: root }).sort();
+  expect(libraries(ROOT)).toContain('build/archipelago_xts.node');
+  expect(libraries(dirname(packages))).toEqual(libraries(ROOT));
   await writeHereReadThere(archipelago);
   await checkInstalledDashboard(atTestEnd, ['archipelago'], { cwd: directory, env: environment });
   expect(await user('vlmc', 'list')).toBe('disk\nfirst\n');
