@@ -13,6 +13,7 @@
 import { assert, type Clock, type Log, pause, type Timer, type VolumeId } from '../../base/index.ts';
 import { BLOCK, type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
 import { BLOCKLISTED, CLOSED, connectError } from './errors.ts';
+import { keyError } from './key-types.ts';
 import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, streamLimits, WRITE_SLOTS, writeLimits } from './limits.ts';
 import { assertShape } from './operation-shapes.ts';
 import { StreamLimiter } from './stream-limiter.ts';
@@ -143,7 +144,9 @@ export class RadosClient {
     const failure = replies.find(({ result }) => result < 0);
     if (failure !== undefined) {
       await client.close();
-      throw connectError(failure.result, failure.text, user, confFile);
+      const { result, text: step } = failure;
+      const ofKey = step === 'connection' ? keyError(result, confFile, user, client.binding.libraryVersion()) : null;
+      throw ofKey ?? connectError(result, step, user, confFile);
     }
     client.watch();
     return client;

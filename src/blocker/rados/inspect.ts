@@ -3,6 +3,7 @@ import { ArchipelagoError, type Clock, silentLog } from '../../base/index.ts';
 import type { StoreKeys } from '../encryption/store-keys.ts';
 import type { UserKey } from '../encryption/unlock.ts';
 import { requireAccess } from './access.ts';
+import { loadBinding } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { countOsds, monitorCommand } from './monitors.ts';
 import { hasFlag, isErasureCoded, lacksOverwrites, poolDetails } from './pools.ts';
@@ -22,6 +23,13 @@ export interface PoolReport {
   }[];
 }
 
+export interface CephVersions {
+  /** Empty if the library does not report it. */
+  readonly librados: string;
+  /** Several during an upgrade of Ceph. */
+  readonly daemons: readonly string[];
+}
+
 export class RadosInspector {
   private readonly client: RadosClient;
   private readonly place: RadosPlace;
@@ -34,6 +42,13 @@ export class RadosInspector {
   /** Rejects with the same errors as opening the store. */
   static async connect(options: RadosConnection & RadosPlace, clock: Clock): Promise<RadosInspector> {
     return new RadosInspector(await RadosClient.connect(options, clock, silentLog), options);
+  }
+
+  async versions(): Promise<CephVersions> {
+    const { overall } = await monitorCommand<{ overall: Record<string, number> }>(this.client, { prefix: 'versions' });
+    // Each key is a text such as "ceph version 20.2.4 (COMMIT) tentacle (stable)".
+    const daemons = Object.keys(overall).map((text) => text.split(' ')[2] ?? text);
+    return { librados: loadBinding().libraryVersion(), daemons: [...new Set(daemons)] };
   }
 
   osdCount(): Promise<number> {

@@ -11,14 +11,23 @@ export function findKeyring(confFile: string, user: string): string | null {
   return keyringPaths(confFile, user).find((path) => statSync(path, { throwIfNoEntry: false })?.isFile()) ?? null;
 }
 
+/** Returns the text from which librados takes the user's key, or null if there is none or it is unreadable. */
+export function readKeySource(confFile: string, user: string): { file: string; text: string } | null {
+  try {
+    const key = settingOf(readFileSync(confFile, 'utf8'), user, 'key');
+    if (key !== undefined) return { file: confFile, text: key };
+    const file = findKeyring(confFile, user);
+    return file === null ? null : { file, text: readFileSync(file, 'utf8') };
+  } catch {
+    // The caller reports the error of librados instead.
+    return null;
+  }
+}
+
 /** Returns the candidates in the order in which librados tries them. */
 export function keyringPaths(confFile: string, user: string): string[] {
   const conf = readFileSync(confFile, 'utf8');
-  const settingOf = (key: string) => {
-    const bySection = settingsOf(conf, key);
-    return bySection.get(`client.${user}`) ?? bySection.get('client') ?? bySection.get('global');
-  };
-  const setting = settingOf('keyfile') ?? settingOf('keyring') ?? DEFAULT_KEYRINGS;
+  const setting = settingOf(conf, user, 'keyfile') ?? settingOf(conf, user, 'keyring') ?? DEFAULT_KEYRINGS;
   const variables: Readonly<Record<string, string>> = {
     cluster: 'ceph',
     type: 'client',
@@ -31,7 +40,7 @@ export function keyringPaths(confFile: string, user: string): string[] {
     .filter((path) => path !== '');
 }
 
-function settingsOf(conf: string, key: string): Map<string, string> {
+function settingOf(conf: string, user: string, key: string): string | undefined {
   const settings = new Map<string, string>();
   let section = 'global';
   for (const line of conf.split('\n')) {
@@ -39,5 +48,5 @@ function settingsOf(conf: string, key: string): Map<string, string> {
     const value = new RegExp(`^\\s*${key}\\s*=\\s*["']?([^#;"']*)`).exec(line)?.[1];
     if (value !== undefined) settings.set(section, value.trim());
   }
-  return settings;
+  return settings.get(`client.${user}`) ?? settings.get('client') ?? settings.get('global');
 }

@@ -3,7 +3,7 @@
 import { isStoreScarce } from '../../api/health/health.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import type { ArchipelagoError } from '../../base/index.ts';
-import type { PoolReport } from '../../blocker/index.ts';
+import { type CephVersions, CURRENT_LIBRADOS, type PoolReport, readsAes256k } from '../../blocker/index.ts';
 import type { radosLocation } from '../../daemon/open-store.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
@@ -37,6 +37,18 @@ export function checkKeyringMode(
 }
 
 export const shareWith = (gid: number, file: string) => `chgrp ${gid} ${quoted(file)} && chmod 0640 ${quoted(file)}`;
+
+export function describeVersions({ librados, daemons }: CephVersions): Finding {
+  const finding = `This host has librados ${librados || 'of an unknown version'}, and Ceph runs ${daemons.join(' and ')}.`;
+  if (readsAes256k(librados))
+    return note('ceph', finding, 'This librados reads keys of the types aes and aes256k.', 'No action is needed.');
+  return note(
+    'ceph',
+    finding,
+    'This librados reads only keys of the type aes. Current releases of Ceph create keys of the type aes256k.',
+    `Before you give this node such a key, install ${CURRENT_LIBRADOS}.`,
+  );
+}
 
 export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): Finding[] {
   const subject = `Ceph's pool '${pool.name}'`;

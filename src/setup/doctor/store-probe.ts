@@ -19,6 +19,7 @@ import {
   checkKeyringMode,
   checkMessageCap,
   checkPool,
+  describeVersions,
   type RadosLocation,
   shareWith,
 } from './ceph-checks.ts';
@@ -134,6 +135,7 @@ async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {
   const onBlocklisted = () => undefined; // The operation fails with its own error.
   try {
     const ceph = await RadosInspector.connect({ ...location, onBlocklisted }, systemClock);
+    report(describeVersions(await ceph.versions()));
     const osds = await ceph.osdCount();
     for (const pool of await ceph.pools()) report(...checkPool(pool, pool.name === location.mapsPool, osds));
     // A single OSD waits for no replica.

@@ -67,6 +67,10 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
     expect(statSync(keyring).mode & 0o777).toBe(0o640);
     expect(await problems(cluster)).toEqual([]);
     expect(await doctor(cluster)).toContainEqual(finding('note', 'ceph', "Ceph's pool 'blocks' has size 1"));
+    const version = (await run('ceph-osd', ['--version'])).split(' ')[2];
+    expect(await doctor(cluster)).toContainEqual(
+      finding('note', 'ceph', `librados ${version}, and Ceph runs ${version}`),
+    );
     await cluster.down();
 
     chmodSync(keyring, 0o644);
