@@ -2,8 +2,9 @@
 #
 #   npm run package && docker build --file debian/Dockerfile --tag NAME dist
 #
-# BASE must have the Debian release on which the package was built.
-ARG BASE=debian:12-slim
+# BASE must have the Debian release on which the package was built, or a later one. Only Debian's testing suite has a
+# librados that reads the keys of a new Ceph cluster. For keys of the type aes, debian:12-slim works too.
+ARG BASE=debian:forky-slim
 FROM ${BASE}
 LABEL org.opencontainers.image.title="Archipelago" \
       org.opencontainers.image.description="Distributed block and object storage for Kubernetes" \
@@ -16,6 +17,12 @@ RUN apt-get update \
  && rm -rf /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb \
  && groupadd --gid 61007 archipelago \
  && useradd --uid 61007 --gid archipelago --home-dir /nonexistent --no-create-home --shell /usr/sbin/nologin archipelago
+
+# The host's kernel mounts what these tools create, and may be as old as Linux 5.14. Their newer defaults need later ones.
+RUN sed -i 's/,orphan_file//' /etc/mke2fs.conf \
+ && dpkg-divert --local --rename "$(command -v mkfs.xfs)" \
+ && printf '#!/bin/sh\nexec mkfs.xfs.distrib -c options=/usr/share/xfsprogs/mkfs/lts_5.15.conf "$@"\n' \
+      | install /dev/stdin /usr/sbin/mkfs.xfs
 
 # Selects one package if the directory has several.
 ARG VERSION=*

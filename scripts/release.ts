@@ -20,7 +20,7 @@ const program = new Command('npm run release --')
   .option('--keep <directory...>', 'other releases, whose Debian packages stay in the APT repository')
   .option('--earlier-key <fingerprint...>', 'previous signing keys, which may have signed the releases of --keep')
   .option('--output <directory>', 'a new directory (default: dist/archipelago-VERSION)')
-  .option('--base <image>', 'a local Debian 12 image to build on (default: pulls that of debian/Dockerfile)')
+  .option('--base <image>', 'a local Debian image to build on (default: pulls that of debian/Dockerfile)')
   .addOption(
     new Option('--compression <type>', 'of the Debian package').choices(Object.keys(COMPRESSIONS)).default('xz'),
   )

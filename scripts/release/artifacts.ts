@@ -2,6 +2,7 @@
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseDocument } from 'yaml';
+import { readsAes256k } from '../../src/blocker/rados/key-types.ts';
 import { run } from '../package/tools.ts';
 import type { Build } from './plan.ts';
 
@@ -52,12 +53,20 @@ export function buildImage({ scratch, source, directory, version, commit, imageN
   );
   const archive = `archipelago-image-${version}-${architecture}.tar`;
   try {
+    requireCurrentLibrados(directory, imageName);
     run(directory, 'docker', 'save', `--output=${archive}`, imageName);
   } finally {
     run(directory, 'docker', 'image', 'rm', imageName);
   }
   run(directory, 'chmod', '644', archive);
   run(directory, 'gzip', '--no-name', archive);
+}
+
+function requireCurrentLibrados(directory: string, image: string): void {
+  const query = ['--entrypoint=dpkg-query', image, '--show', 'librados2'];
+  const [, version = ''] = run(directory, 'docker', 'run', '--rm', '--network=none', ...query).split(/\s/);
+  if (readsAes256k(version)) return;
+  throw new Error(`the image has librados ${version}, which cannot read keys of the type aes256k; use a newer --base`);
 }
 
 export function buildChart({ scratch, source, directory, version, options }: Build): void {

@@ -11,6 +11,7 @@ import { join } from 'node:path';
 import type { CephOptions } from '../../../chaos/ceph/cluster.ts';
 import { type AtEnd, Ending } from '../../../chaos/process/ending.ts';
 import { LEAVE_DEVICES } from '../../../chaos/process/hosts.ts';
+import { startCephOf } from './ceph-releases.ts';
 import { childOf, Host, type HostOptions, type Network, SCRIPTS } from './host.ts';
 import { atTestEnd, run } from './processes.ts';
 import { eventually } from './wait.ts';
@@ -26,7 +27,6 @@ interface HostsCephOptions extends Pick<CephOptions, 'osdSizeBytes'> {
 }
 
 const BRIDGE_ADDRESS = '10.0.0.254';
-const CEPH = join(import.meta.dirname, '../../../chaos/ceph/cluster.ts');
 
 export class Hosts {
   private readonly network: Network;
@@ -82,21 +82,7 @@ export class Hosts {
    */
   async startCeph({ hasManager, ...size }: HostsCephOptions = {}): Promise<string> {
     const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS, ...size };
-    const program = `const { startCeph, startManager } = await import(${JSON.stringify(CEPH)});
-      const cluster = await startCeph(${JSON.stringify(options)});
-      ${hasManager ? 'await startManager(cluster);' : ''}`;
-    const usr = join(this.network.root, 'usr');
-    const system = existsSync(join(usr, 'bin/ceph-osd'))
-      ? ['unshare', '--mount', 'sh', '-c', 'mount --bind -o ro "$0" /usr && exec "$@"', usr]
-      : [];
-    await run('nsenter', [
-      ...this.network.enter,
-      ...system,
-      process.execPath,
-      '--input-type=module',
-      '--eval',
-      program,
-    ]);
+    await startCephOf(this.network.root, { ...options, hasManager }, ['nsenter', ...this.network.enter]);
     return options.directory;
   }
 }

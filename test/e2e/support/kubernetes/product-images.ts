@@ -13,7 +13,7 @@ import { run, runToEnd } from '../processes.ts';
 import { imagesDirectory } from './images.ts';
 
 /** For `requireTools`, in addition to `HOST_TOOLS`. */
-export const PRODUCT_IMAGE_TOOLS = [...PACKAGE_TOOLS, 'docker'];
+export const PRODUCT_IMAGE_TOOLS = [...PACKAGE_TOOLS, 'docker', 'ceph-20'];
 /** Each test file has its own repository, so that it removes no Docker tag of another file that runs at the same time. */
 export const PRODUCT_REPOSITORY = `localhost/archipelago-${randomUUID()}`;
 
@@ -25,25 +25,12 @@ const DOCKERFILE = resolve(import.meta.dirname, '../../../../debian/Dockerfile')
  */
 export async function buildProductImages(hosts: Hosts, versions: Readonly<Record<string, string>>): Promise<string> {
   const archive = `${randomUUID()}.tar`;
-  const images = Object.keys(versions).map((tag) => `${PRODUCT_REPOSITORY}:${tag}`);
   const ending = new Ending();
   try {
-    const { base, proxy } = await provideBaseImage(ending.add);
-    ending.add(() => runToEnd('docker', ['image', 'rm', ...images]));
-    for (const [tag, version] of Object.entries(versions)) {
-      const context = hosts.directory(`package-${tag}`);
-      await buildPackage(context, version);
-      await run('docker', [
-        'build',
-        '--force-rm',
-        '--network=host',
-        `--build-arg=BASE=${base}`,
-        `--build-arg=http_proxy=${proxy}`,
-        `--file=${DOCKERFILE}`,
-        `--tag=${PRODUCT_REPOSITORY}:${tag}`,
-        context,
-      ]);
-    }
+    const base = await provideBaseImage(ending.add);
+    const images: string[] = [];
+    for (const [tag, version] of Object.entries(versions))
+      images.push(await buildProductImage(base, hosts.directory(`package-${tag}`), tag, version, ending.add));
     await run('docker', ['save', `--output=${join(imagesDirectory(hosts), archive)}`, ...images]);
     return archive;
   } finally {
@@ -51,10 +38,34 @@ export async function buildProductImages(hosts: Hosts, versions: Readonly<Record
   }
 }
 
-/** Imports a minimal Debian image. Its apt needs the proxy, which has the packages of the test hosts. */
-export async function provideBaseImage(atEnd: AtEnd): Promise<{ base: string; proxy: string }> {
+/** Builds the package in the empty directory `context`, and then the image. Resolves to the image's name. */
+export async function buildProductImage(
+  { base, proxy }: BaseImage,
+  context: string,
+  tag: string,
+  version: string,
+  atEnd: AtEnd,
+): Promise<string> {
+  const image = `${PRODUCT_REPOSITORY}:${tag}`;
+  await buildPackage(context, version);
+  atEnd(() => runToEnd('docker', ['image', 'rm', image]));
+  const options = [`--build-arg=BASE=${base}`, `--build-arg=http_proxy=${proxy}`, `--file=${DOCKERFILE}`];
+  await run('docker', ['build', '--force-rm', '--network=host', ...options, `--tag=${image}`, context]);
+  return image;
+}
+
+interface BaseImage {
+  readonly base: string;
+  readonly proxy: string;
+}
+
+/**
+ * Imports a minimal Debian image, by default of the release that debian/Dockerfile names. Its apt needs the proxy, which
+ * has the packages of that variant of `hosts/debian`.
+ */
+export async function provideBaseImage(atEnd: AtEnd, variant = 'ceph-20'): Promise<BaseImage> {
   const base = `localhost/archipelago-base:${randomUUID()}`;
-  const archive = (await run(join(SCRIPTS, 'debian'), ['base'])).trim();
+  const archive = (await run(join(SCRIPTS, 'debian'), ['base', variant])).trim();
   const server = await servePackages(join(dirname(archive), 'packages'));
   atEnd(() => server.close());
   await run('docker', ['import', archive, base]);
