@@ -77,6 +77,7 @@ export interface ClusterStatus {
     readonly usedBytes: number;
     readonly availableBytes: number | null;
     readonly silent?: boolean;
+    readonly encrypted?: boolean;
     readonly copyBehindMs?: number;
   };
 }
