@@ -8,6 +8,7 @@ import { isDirectoryLocked, lockDirectory } from '../../daemon/lock.ts';
 import { openLog } from '../../daemon/log.ts';
 import { VERSION as version } from '../../daemon/version.ts';
 import { waitForStop } from '../../integrations/kubernetes/devices/node-stop.ts';
+import { readBackupLevel } from '../../recovery/backup-level.ts';
 import { finishNewCluster, isUnfinished } from '../../setup/host/new-cluster.ts';
 import { HostEnrollment } from '../../setup/kubernetes/enrollment.ts';
 import { NodeState } from '../../setup/kubernetes/node-state.ts';
@@ -22,7 +23,7 @@ export async function runNodePod(
   run: (config: NodeConfig, whenToStop: (signal: Promise<string>) => Promise<string>) => Promise<void>,
 ): Promise<void> {
   const log = openLog({ name: options.host, logLevel: 'info' }, 'enrollment');
-  if (options.mode === 'check') return checkUpgrade(new NodeState(options), clock);
+  if (options.mode === 'check') return checkUpgrade(new NodeState(options), { clock, readBackupLevel });
   const enrollment = new HostEnrollment(options, { clock, version, log });
   await waitForPreviousPod(options.data, log);
   if (options.mode === 'pause') return pauseForRecovery(enrollment, log);

@@ -66,6 +66,11 @@ export class NodeState {
     }
   }
 
+  /** Returns the TCP ports of the host's member, also from the file of a later version. */
+  readPorts(): number[] {
+    return portsIn(parse(readFileSync(this.paths.config, 'utf8')));
+  }
+
   firstMember(name: string, peerId: string): FirstMember {
     return { name, peerId, ...this.addresses };
   }
@@ -96,6 +101,14 @@ export class NodeState {
     const own = { host: this.options.host, voter: this.isVoter, listen, dataListen };
     return HEADER + stringify({ ...identity, ...own, ...this.settings });
   }
+}
+
+function portsIn(table: object): number[] {
+  return Object.entries(table).flatMap(([key, value]) => {
+    if (typeof value === 'object') return portsIn(value);
+    const port = key === 'listen' || key === 'dataListen' ? /\d+$/.exec(String(value)) : null;
+    return port === null ? [] : [Number(port[0])];
+  });
 }
 
 /** A `listen` of the form `:PORT` gets the host's address. */

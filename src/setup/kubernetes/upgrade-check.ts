@@ -1,27 +1,45 @@
-/** The check before `helm upgrade`, beside the running node of one voter's host. It changes nothing. */
+/**
+ * The check before `helm upgrade` and `helm rollback`, beside the node of one voter's host. It changes nothing. It runs
+ * in the image that is about to be deployed, so the node and its files may be those of a later version.
+ */
+import { AdminClient } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, pathExists } from '../../base/index.ts';
-import { loadConfig, type NodeConfig } from '../../daemon/config.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
 import { checkCertificate } from '../../sockets/certificates.ts';
 import { isFree, listeners } from '../local/ports.ts';
+import { checkLevelOfBackup, checkLevelOfNode } from './level-check.ts';
 import type { NodeState } from './node-state.ts';
 import { findUnlockedCluster, refuseOtherCluster, refuseOtherLocation } from './store-checks.ts';
 
-/** Throws unless the host's member could start with the new settings. */
-export async function checkUpgrade(state: NodeState, clock: Clock): Promise<void> {
-  const planned = state.planAnyMember();
-  const { http, objects, raftDirectory, file } = planned;
-  if (http.listen?.tls) checkCertificate('http', http.listen.tls);
-  if (objects?.tls) checkCertificate('objects', objects.tls);
-  const storeCluster = await findUnlockedCluster(planned, clock);
-  if (!pathExists(file) || !pathExists(raftDirectory)) return;
-  const current = loadConfig(file);
-  refuseOtherLocation(planned.store, current.store);
-  refuseOtherCluster(storeCluster, current.clusterId);
-  await refuseUsedPorts(planned, current);
+const NODE_TIMEOUT_MS = 15_000;
+
+export interface UpgradeCheckEnvironment {
+  readonly clock: Clock;
+  readonly readBackupLevel: (config: NodeConfig) => Promise<number>;
 }
 
-async function refuseUsedPorts(planned: NodeConfig, current: NodeConfig): Promise<void> {
-  const own = listeners(current).map(({ port }) => port);
+/** Throws unless the host's member could start with this version and the new settings. */
+export async function checkUpgrade(
+  state: NodeState,
+  { clock, readBackupLevel }: UpgradeCheckEnvironment,
+): Promise<void> {
+  const planned = state.planAnyMember();
+  const { http, objects, raftDirectory } = planned;
+  // First, because a later level may also have a store that this version cannot read.
+  const isLevelChecked = await checkLevelOfNode(new AdminClient(http.socket, clock, { timeoutMs: NODE_TIMEOUT_MS }));
+  if (http.listen?.tls) checkCertificate('http', http.listen.tls);
+  if (objects?.tls) checkCertificate('objects', objects.tls);
+  const clusterId = await findUnlockedCluster(planned, clock);
+  const member = pathExists(raftDirectory) ? state.readIdentity() : null;
+  if (member !== null) {
+    refuseOtherLocation(planned.store, member.store);
+    refuseOtherCluster(clusterId, member.clusterId);
+    await refuseUsedPorts(planned, state.readPorts());
+  }
+  if (!isLevelChecked && clusterId !== null) await checkLevelOfBackup(() => readBackupLevel({ ...planned, clusterId }));
+}
+
+async function refuseUsedPorts(planned: NodeConfig, own: readonly number[]): Promise<void> {
   for (const { key, host, port } of listeners(planned)) {
     if (own.includes(port) || (await isFree(host, port))) continue;
     throw new ArchipelagoError('in-use', `port ${port} of ${host} ('${key}') is in use`, {

@@ -3,8 +3,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
 import { AdminClient } from '../../../src/api/client/client.ts';
@@ -14,6 +14,7 @@ import { ownLoopback } from '../../../src/setup/local/ports.ts';
 import { block, fails, range, serveDriver } from '../../integrations/csi/driver.ts';
 import { ACCOUNT, FakeKubernetes } from '../../integrations/kubernetes/fake-api.ts';
 import { waitFor } from '../../support/wait.ts';
+import { writeNextVersion } from '../support/next-version.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
 
 const TIMEOUT = { timeout: 5 * 60_000 };
@@ -23,8 +24,8 @@ class Pod {
   readonly ended: Promise<unknown>;
   private readonly child: ChildProcess;
 
-  constructor(args: readonly string[], environment: object) {
-    this.child = spawn(process.execPath, [LAUNCHER, 'kubernetes', ...args], {
+  constructor(args: readonly string[], environment: object, launcher = LAUNCHER) {
+    this.child = spawn(process.execPath, [launcher, 'kubernetes', ...args], {
       env: { ...process.env, ...environment },
       detached: true,
     });
@@ -69,12 +70,12 @@ async function startSite() {
   const network = ownLoopback().replace(/\d+$/, '');
   for (const [index, host] of ['voter', 'worker', 'copy'].entries())
     fake.addNode(host, `${network}${index + 1}`, { 'topology.kubernetes.io/zone': `zone-${host}` });
-  const node = (host: string, { mode = 'run', store = 'store', key = '' } = {}) => {
+  const node = (host: string, { mode = 'run', store = 'store', key = '', launcher = LAUNCHER, config = {} } = {}) => {
     const keyFile = key === '' ? undefined : home(key);
-    const settings = { store: { kind: 'file', directory: home(store), sharedDirectory: true, keyFile } };
+    const settings = { ...config, store: { kind: 'file', directory: home(store), sharedDirectory: true, keyFile } };
     const own = [`--host=${host}`, `--data=${home(host)}`, `--admission=${fake.mountToken(host)}`, `--mode=${mode}`];
     const shared = ['--voters=voter', `--settings=${JSON.stringify(settings)}`, `--stop-socket=${home('stop.sock')}`];
-    return new Pod(['node', ...common(host), ...own, ...shared], fake.environment);
+    return new Pod(['node', ...common(host), ...own, ...shared], fake.environment, launcher);
   };
   const controller = () =>
     new Pod(
@@ -196,6 +197,7 @@ it('creates no second cluster when the state or the store is missing, and restor
   const paused = node('voter', { mode: 'pause' });
   await paused.expectOutput('the release is paused');
   await run(process.execPath, [LAUNCHER, ...JSON.parse(paused.output).recovery.split(' ').slice(1)]);
+  expect(await node('voter', { mode: 'check' }).ended).toBe(0);
   await paused.stop();
   node('voter');
   expect(await members('voter')).not.toContain(lost);
@@ -236,6 +238,7 @@ it('creates an encrypted store, and joins, upgrades and restores only with its k
   await admission.kill();
   await founder.stop();
   rmSync(home('voter'), { recursive: true });
+  expect(await node('voter', { mode: 'check', key }).ended).toBe(0);
   await expectRefusals('voter', 'pause');
   const paused = node('voter', { mode: 'pause', key });
   await paused.expectOutput('the release is paused');
@@ -244,4 +247,36 @@ it('creates an encrypted store, and joins, upgrades and restores only with its k
   node('voter', { key });
   expect(await members('voter')).not.toContain(nodes[0]);
   expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
+});
+
+it('lets a later version return to this one until its upgrade is finished, also without a node', TIMEOUT, async () => {
+  const { fake, home, node, api, members } = await startSite();
+  writeNextVersion(home('next'));
+  for (const name of ['node_modules', 'build']) symlinkSync(resolve(name), join(home('next'), name));
+  const launcher = home('next/bin/archipelago.js');
+  const config = { http: { listen: `${fake.nodes.get('voter')!.address}:7003` } };
+  const check = (host = 'voter') => node(host, { mode: 'check', config: host === 'voter' ? config : {} });
+  let voter = node('voter');
+  await members('voter');
+  await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
+  await voter.stop();
+  expect(await check().ended, 'with the level of the registry backup').toBe(0);
+
+  voter = node('voter', { launcher, config });
+  await members('voter');
+  const file = join(home('voter'), 'node/node.toml');
+  writeFileSync(file, `laterKey = true\n${readFileSync(file, 'utf8')}`);
+  expect(await check().ended).toBe(0);
+
+  await api('finishUpgrade');
+  const refusal = `the cluster is at feature level ${LATEST_LEVEL + 1}`;
+  await check().expectFailure(refusal, 1);
+  // This host is about to become a voter, and has no member. The registry backup follows the level with a delay.
+  await waitFor(async () => expect(await check('copy').ended).toBe(1));
+  await voter.kill();
+  await check().expectFailure(refusal, 1);
+  expect(await node('voter', { mode: 'check', launcher }).ended).toBe(0);
+
+  rmSync(home('store/registry'), { recursive: true });
+  await check().expectFailure('the feature level is unknown', 5);
 });

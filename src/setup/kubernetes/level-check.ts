@@ -1,0 +1,48 @@
+/** Refuses an image that is older than the cluster's feature level. Its nodes would exit at their start. */
+import type { AdminClient } from '../../api/client/client.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { VERSION } from '../../daemon/version.ts';
+import { LATEST_LEVEL } from '../../registry/index.ts';
+
+/**
+ * Resolves to true if the host's node has confirmed that this version supports the level, and to false if it cannot: a
+ * node without a lease or a quorum may have missed a change.
+ */
+export async function checkLevelOfNode(node: Pick<AdminClient, 'request' | 'checkReady'>): Promise<boolean> {
+  // A broken cluster needs its upgrade or rollback most, so the caller has another source.
+  const isReady = await node.checkReady().then(
+    () => true,
+    () => false,
+  );
+  const status = await node.request('clusterStatus').catch(() => null);
+  if (status === null) return false;
+  refuseLevel(status.level);
+  return isReady && status.quorum;
+}
+
+export async function checkLevelOfBackup(readLevel: () => Promise<number>): Promise<void> {
+  const level = await readLevel().catch((cause: unknown) => {
+    const { message } = ArchipelagoError.from(cause, 'reading the registry backup');
+    throw new ArchipelagoError(
+      'unavailable',
+      `the feature level is unknown: this host has no ready node, and ${message}`,
+      {
+        cause,
+        hint:
+          `check the chart's \`store\`. If the cluster has never been above level ${LATEST_LEVEL}, ` +
+          'add --no-hooks, which skips all checks',
+      },
+    );
+  });
+  refuseLevel(level);
+}
+
+function refuseLevel(level: number): void {
+  if (level <= LATEST_LEVEL) return;
+  const message = `the cluster is at feature level ${level}, but version ${VERSION} supports only level ${LATEST_LEVEL}`;
+  throw new ArchipelagoError('unsupported-version', message, {
+    hint:
+      'a finished upgrade cannot be undone: keep the running version, or choose a newer one. If Helm now lists the ' +
+      'release as pending-rollback, roll it back to the deployed revision of `helm history`',
+  });
+}
