@@ -43,7 +43,7 @@ function addProgram({ root, scratch, tree, version }: Build): string[] {
   run(root, 'sh', 'scripts/build-cipher.sh');
   run(root, 'sh', 'scripts/build-trim.sh');
   const files = [
-    ...filesOf(root, 'src/**'),
+    ...filesOf(root, 'src/**', 'udev/*'),
     'build/archipelago_rados.node',
     'build/archipelago_reads.node',
     'build/archipelago_trim.node',

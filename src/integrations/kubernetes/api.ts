@@ -14,9 +14,50 @@ const METADATA_ONLY = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.
 const statusSchema = z.object({ message: z.string() });
 const metadata = z.object({ name: z.string(), uid: z.string(), labels: z.record(z.string(), z.string()).default({}) });
 
+/** Kubernetes omits empty lists and strings. */
+const listOf = <Shape extends z.ZodRawShape>(shape: Shape) => z.array(z.object(shape)).default([]);
+const text = z.string().default('');
+const conditions = listOf({ type: z.string(), status: z.string(), message: text });
+
 const nodeSchema = z.object({
   metadata,
-  status: z.object({ addresses: z.array(z.object({ type: z.string(), address: z.string() })).default([]) }),
+  spec: z.object({ taints: listOf({ key: z.string() }) }).prefault({}),
+  status: z.object({ addresses: listOf({ type: z.string(), address: z.string() }), conditions }),
+});
+
+const daemonSetSchema = z.object({
+  metadata,
+  status: z.object({ observedGeneration: z.number().default(0), desiredNumberScheduled: z.number() }),
+});
+
+const containers = listOf({ name: z.string(), image: text });
+const containerStatuses = listOf({
+  name: z.string(),
+  imageID: text,
+  restartCount: z.number(),
+  state: z.object({
+    waiting: z.object({ reason: text, message: text }).optional(),
+    terminated: z.object({ exitCode: z.number() }).optional(),
+  }),
+});
+const nodeSelector = z.object({ nodeSelectorTerms: listOf({ matchFields: listOf({ values: z.array(z.string()) }) }) });
+const nodeAffinity = z.object({ requiredDuringSchedulingIgnoredDuringExecution: nodeSelector.optional() });
+
+const podSchema = z.object({
+  metadata: metadata.extend({ ownerReferences: listOf({ uid: z.string() }) }),
+  spec: z.object({
+    nodeName: z.string().optional(),
+    affinity: z.object({ nodeAffinity: nodeAffinity.optional() }).optional(),
+    initContainers: containers,
+    containers,
+  }),
+  status: z.object({
+    phase: text,
+    message: text,
+    conditions,
+    initContainerStatuses: containerStatuses,
+    containerStatuses,
+  }),
 });
 
 const reviewSchema = z.object({
@@ -39,6 +80,8 @@ const attachmentSchema = z.object({
 });
 
 export type KubernetesNode = z.output<typeof nodeSchema>;
+export type DaemonSet = z.output<typeof daemonSetSchema>;
+export type Pod = z.output<typeof podSchema>;
 export type TokenReview = z.output<typeof reviewSchema>['status'];
 export type VolumeAttachment = z.output<typeof attachmentSchema>['spec'];
 
@@ -63,12 +106,25 @@ export class KubernetesApi {
     return this.request(`/api/v1/nodes/${encodeURIComponent(name)}`, nodeSchema);
   }
 
+  nodes(): Promise<KubernetesNode[]> {
+    return this.list('/api/v1/nodes', nodeSchema);
+  }
+
   async nodeMetadata(): Promise<KubernetesNode['metadata'][]> {
     return (await this.list('/api/v1/nodes', z.object({ metadata }), METADATA_ONLY)).map((node) => node.metadata);
   }
 
   async nodeNames(): Promise<string[]> {
     return (await this.nodeMetadata()).map(({ name }) => name);
+  }
+
+  daemonSet(namespace: string, name: string): Promise<DaemonSet> {
+    const path = `namespaces/${encodeURIComponent(namespace)}/daemonsets/${encodeURIComponent(name)}`;
+    return this.request(`/apis/apps/v1/${path}`, daemonSetSchema);
+  }
+
+  pods(namespace: string): Promise<Pod[]> {
+    return this.list(`/api/v1/namespaces/${encodeURIComponent(namespace)}/pods`, podSchema);
   }
 
   async volumeAttachments(): Promise<VolumeAttachment[]> {

@@ -18,6 +18,7 @@ const credentialsOption = () =>
   new Option('--credentials <dir>', 'directory with `token` and `ca.crt` for the Kubernetes API').default(
     '/var/run/secrets/kubernetes.io/serviceaccount',
   );
+const driverOption = () => required('--driver <driver>', 'kernel driver of new devices').choices(['nbd', 'fuse']);
 const stopSocketOption = () =>
   new Option('--stop-socket <path>', 'socket that delays the stop of the node during a shutdown').default(
     '/run/csi.archipelago/node/stop.sock',
@@ -33,6 +34,8 @@ export function addPodCommands(kubernetes: Command, session: CliSession, pods: K
   addNode(kubernetes, session, pods);
   addMembers(kubernetes, session, pods);
   addDevices(kubernetes, session, pods);
+  addPrepareHost(kubernetes, session);
+  addCheckImages(kubernetes, session);
   addCheckDetached(kubernetes, session);
 }
 
@@ -42,7 +45,7 @@ function addNode(kubernetes: Command, session: CliSession, pods: KubernetesPods)
     summary: "Run this host's node, after creating or joining the cluster if necessary",
     details:
       'Only the first voter creates a cluster, and never over a store that has one. In the mode `pause` it ' +
-      'prepares a recovery and starts no node. In the mode `check` it tests the settings and exits. ' +
+      'prepares a recovery and starts no node. In the mode `check` it tests this version and the settings, and exits. ' +
       REFERENCE,
     options: [
       required('--host <name>', "name of this host's Node object"),
@@ -81,7 +84,7 @@ function addDevices(kubernetes: Command, session: CliSession, pods: KubernetesPo
     summary: "Run this host's device helpers, and unmount its volumes at a shutdown",
     details: `The CSI driver finds it through ARCHIPELAGO_HELPER_SOCKET. ${REFERENCE}`,
     options: [
-      required('--driver <driver>', 'kernel driver of new devices').choices(['nbd', 'fuse']),
+      driverOption(),
       required('--node-group <gid>', "group of the node's process"),
       new Option('--helper-socket <path>', 'socket for the CSI driver').default('/run/csi.archipelago/helpers.sock'),
       stopSocketOption(),
@@ -89,6 +92,48 @@ function addDevices(kubernetes: Command, session: CliSession, pods: KubernetesPo
     examples: ['kubernetes devices --driver nbd --node-group 61007'],
     hostOnly: true,
     run: ({ options, api }) => pods.devicesPod(options, api).then(() => null),
+  });
+}
+
+function addPrepareHost(kubernetes: Command, session: CliSession): void {
+  addLeaf<Pick<DevicesPodOptions, 'driver'> & { udevRules: string }>(kubernetes, session, {
+    usage: 'prepare-host',
+    summary: "Load this host's device driver, and install the udev rule",
+    details: `It fails if the kernel lacks the driver, so that the host gets no volumes. ${REFERENCE}`,
+    options: [driverOption(), required('--udev-rules <dir>', "the host's directory for udev rules")],
+    examples: ['kubernetes prepare-host --driver nbd --udev-rules /run/udev/rules.d'],
+    local: true,
+    async run({ options: { driver, udevRules } }) {
+      const { loadDriver } = await import('../../../integrations/kubernetes/devices/kernel-driver.ts');
+      const { installUdevRule } = await import('../../../integrations/kubernetes/devices/udev-rule.ts');
+      await loadDriver(driver);
+      await installUdevRule(udevRules);
+      return { json: { driver }, text: `The host has the device driver '${driver}' and the udev rule.` };
+    },
+  });
+}
+
+function addCheckImages(kubernetes: Command, session: CliSession): void {
+  addLeaf<{ namespace: string; daemonSet: string; credentials: string }>(kubernetes, session, {
+    usage: 'check-images',
+    summary: 'Wait until every host has pulled the new images',
+    details: `It makes \`helm upgrade\` and \`helm rollback\` refuse before they stop a node. ${REFERENCE}`,
+    options: [
+      required('--namespace <name>', 'namespace of the release'),
+      required('--daemon-set <name>', 'DaemonSet that pulls the images'),
+      credentialsOption(),
+    ],
+    examples: ['kubernetes check-images --namespace archipelago --daemon-set archipelago-pull'],
+    local: true,
+    async run({ options, clock }) {
+      const { KubernetesApi } = await import('../../../integrations/kubernetes/api.ts');
+      const { waitForImages } = await import('../../../integrations/kubernetes/pre-pull.ts');
+      const kubernetes = new KubernetesApi(options.credentials);
+      const report = (line: string) => process.stderr.write(`${line}\n`);
+      const hosts = await waitForImages({ ...options, kubernetes, clock, report });
+      const lines = hosts.map(({ host, state, detail }) => `${host}: ${state}, because ${detail}`);
+      return { json: { hosts }, text: lines.join('\n') };
+    },
   });
 }
 

@@ -24,12 +24,14 @@ const SCOPE = [
 /** Reports SIGTERM, and ends only with its standard input. So it never outlives the pod. */
 const SENTINEL = "exec 3<&0; trap '' TERM; cat <&3 & trap 'echo stopping' TERM; wait; wait";
 
+export const tryRunOnHost = (...command: string[]) => tryRun('nsenter', ...ON_HOST, ...command);
+
 export const hasSystemd = () => existsSync('/proc/1/root/run/systemd/system');
 
 /** Also true while kubelet's graceful shutdown delays that of systemd. */
 export async function isHostShuttingDown(): Promise<boolean> {
   if (!hasSystemd()) return false;
-  const outputOf = async (...command: string[]) => (await tryRun('nsenter', ...ON_HOST, ...command)).output;
+  const outputOf = async (...command: string[]) => (await tryRunOnHost(...command)).output;
   if ((await outputOf('systemctl', 'is-system-running')) === 'stopping') return true;
   return (await outputOf('busctl', '--timeout=5', 'get-property', ...LOGIND, 'PreparingForShutdown')) === 'b true';
 }

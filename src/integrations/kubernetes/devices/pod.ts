@@ -1,15 +1,15 @@
 /** The pod of a host's device helpers. It also unmounts the host's volumes and stops its node at a shutdown. */
-import { existsSync } from 'node:fs';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { type Clock, type Log, pause, withTimeout } from '../../../base/index.ts';
 import { type HostDevices, openHostDevices } from '../../host-device/host-devices.ts';
 import { makePrivateDirectory } from '../../host-device/private-directory.ts';
-import { tryRun } from '../../host-device/programs.ts';
 import type { HostDeviceDriver } from '../../host-device/record.ts';
 import { releaseDevices } from '../../host-shutdown/release.ts';
 import { HelperService } from './helper-service.ts';
 import { delayShutdown, hasSystemd, isHostShuttingDown } from './host-systemd.ts';
+import { loadDriver } from './kernel-driver.ts';
 import { NodeStop } from './node-stop.ts';
+import { HOST_UDEV_RULES, installUdevRule, removeUdevRule } from './udev-rule.ts';
 
 const POLL_MS = 2_000;
 const SCOPE_RETRY_MS = 10_000;
@@ -42,11 +42,16 @@ export class DevicePod {
   }
 
   async start(): Promise<void> {
-    const { helperSocket, stopSocket, nodeGroup, log } = this.options;
+    const { driver, helperSocket, stopSocket, nodeGroup, log } = this.options;
     await makePrivateDirectory(this.devices.directory);
-    await this.warnOfMissingDriver();
-    await this.helpers.listen(helperSocket);
+    await loadDriver(driver);
+    // This fails until the previous pod has exited, which may still remove the rule.
     await this.node.listen(stopSocket, nodeGroup);
+    // The devices of this host need their helpers even without the rule.
+    await installUdevRule(HOST_UDEV_RULES).catch((error: unknown) =>
+      log.error({ error: String(error) }, "the host's udev may activate the LVM groups in block volumes"),
+    );
+    await this.helpers.listen(helperSocket);
     void this.adoptOrphans();
     if (hasSystemd()) void this.awaitShutdown();
     else log.warn({}, 'the host has no systemd: drain it before a shutdown');
@@ -66,17 +71,8 @@ export class DevicePod {
     await this.helpers.close();
     // A request in flight may have created another device.
     await whenUnused();
-  }
-
-  private async warnOfMissingDriver(): Promise<void> {
-    const { driver, log } = this.options;
-    const modules = driver === 'nbd' ? ['nbd'] : ['fuse', 'loop'];
-    // A built-in driver needs no module, so only the result counts.
-    await tryRun('modprobe', '--all', ...modules).catch(() => undefined);
-    const paths = driver === 'nbd' ? ['/sys/module/nbd'] : ['/dev/fuse', '/dev/loop-control'];
-    if (paths.every((path) => existsSync(path))) return;
-    const hint = "load the modules on the host, or set the chart's `devices.driver`";
-    log.error({ driver, modules, hint }, 'the kernel lacks the driver: pods on this host cannot use volumes');
+    // `nbd` devices outlive this pod, and still need the rule.
+    if ((await this.devices.list()).length === 0) removeUdevRule(HOST_UDEV_RULES);
   }
 
   private async adoptOrphans(): Promise<never> {
