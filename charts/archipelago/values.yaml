@@ -41,6 +41,8 @@ stateDirectory: /var/lib/archipelago
 kubeletDirectory: /var/lib/kubelet
 # The uid and gid of the nodes, which must own a shared directory.
 user: 61007
+# The SELinux type of the unprivileged containers that use host directories or the driver's socket. "" sets none.
+seLinuxType: spc_t
 # Stops the nodes for a recovery.
 paused: false
 
@@ -69,7 +71,7 @@ workers:
   maxUnavailable: 10%
 
 devices:
-  # `nbd` needs that kernel module. `fuse` is slower, and its devices fail if their pod is deleted.
+  # `nbd` needs that kernel module, and Linux 5.14. `fuse` is slower, and its devices fail if their pod is deleted.
   driver: nbd
   # The image tag of the device helpers. By default an upgrade keeps the one that they have.
   imageTag: ""

@@ -87,6 +87,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   },
   'docs/guides/kubernetes-operations.md': {
     "Replacing the store's key": { test: 'e2e/platforms/kubernetes-encryption.long.test.ts' },
+    'A refused upgrade or rollback': { test: 'e2e/platforms/kubernetes-upgrades.long.test.ts' },
     '*': CHART,
   },
   'docs/guides/volumes.md': { 'Migrate from RBD': RECIPES, '*': GUIDES },

@@ -26,6 +26,11 @@ image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 {{- end }}
 
+{{/* A host's I/O waits while its node starts, which therefore must not need the registry if the host has the image. */}}
+{{- define "archipelago.nodeImage" -}}
+{{ include "archipelago.image" . | replace "imagePullPolicy: Always" "imagePullPolicy: IfNotPresent" }}
+{{- end }}
+
 {{/* The host's network makes storage independent of the pod network, and records identify processes by their pids. */}}
 {{- define "archipelago.hostPod" -}}
 hostNetwork: true
@@ -49,6 +54,17 @@ allowPrivilegeEscalation: false
 readOnlyRootFilesystem: true
 capabilities: { drop: [ALL] }
 seccompProfile: { type: RuntimeDefault }
+{{- end }}
+
+{{/*
+Takes the root and a uid, for a container that uses the host's directories or the driver's socket. SELinux denies both to
+the default type. `--reuse-values` omits the defaults that are newer than the installed chart.
+*/}}
+{{- define "archipelago.confinedOnHost" -}}
+{{ include "archipelago.confined" (last .) }}
+{{- with dig "seLinuxType" "spc_t" (first .).Values.AsMap }}
+seLinuxOptions: { type: {{ quote . }} }
+{{- end }}
 {{- end }}
 
 {{- define "archipelago.privileged" -}}
@@ -133,4 +149,19 @@ nodeAffinity:
   hostPath: { path: /dev, type: Directory }
 - name: records
   hostPath: { path: /run/csi.archipelago, type: DirectoryOrCreate }
+{{- end }}
+
+{{/* Takes the root, a name, the events and a weight. After a failure, Helm keeps only the job that has failed. */}}
+{{- define "archipelago.hookMetadata" -}}
+{{ include "archipelago.metadata" (slice . 0 2) }}
+annotations:
+  helm.sh/hook: {{ index . 2 }}
+  helm.sh/hook-weight: {{ quote (last .) }}
+  helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  helm.sh/hook-output-log-policy: hook-failed
+{{- end }}
+
+{{/* A job may run on a cordoned host. With every toleration, it could be scheduled to one that is down. */}}
+{{- define "archipelago.jobTolerations" -}}
+{{ append .Values.controller.tolerations (dict "key" "node.kubernetes.io/unschedulable" "operator" "Exists") | toJson }}
 {{- end }}

@@ -63,7 +63,7 @@ securityContext: { supplementalGroups: [0] }
 {{/* Gives the node's user the directories that kubelet has created for root, and an empty store. */}}
 {{- define "archipelago.prepare" -}}
 name: prepare
-{{ include "archipelago.image" . }}
+{{ include "archipelago.nodeImage" . }}
 command:
   - sh
   - -ec
@@ -76,7 +76,7 @@ command:
   - {{ int .Values.user | quote }}
 resources: { requests: {{ toJson .Values.resources.sidecar }} }
 securityContext:
-  {{- $context := include "archipelago.confined" 0 | fromYaml }}
+  {{- $context := include "archipelago.confinedOnHost" (list . 0) | fromYaml }}
   {{- $_ := set $context.capabilities "add" (list "CHOWN") }}
   {{- toYaml $context | nindent 2 }}
 volumeMounts: {{- include "archipelago.dataMounts" . | nindent 2 }}
@@ -87,7 +87,7 @@ volumeMounts: {{- include "archipelago.dataMounts" . | nindent 2 }}
 {{- $root := first . -}}
 {{- $role := index . 1 -}}
 name: node
-{{ include "archipelago.image" $root }}
+{{ include (eq (last .) "check" | ternary "archipelago.image" "archipelago.nodeImage") $root }}
 args:
   - kubernetes
   - node
@@ -107,7 +107,7 @@ env:
 {{- if and (eq $role "voter") $root.Values.backups.credentialsSecret }}
 envFrom: [{ secretRef: { name: {{ quote $root.Values.backups.credentialsSecret }} } }]
 {{- end }}
-securityContext: {{- include "archipelago.confined" $root.Values.user | nindent 2 }}
+securityContext: {{- include "archipelago.confinedOnHost" (list $root $root.Values.user) | nindent 2 }}
 terminationMessagePolicy: FallbackToLogsOnError
 {{- end }}
 

@@ -57,7 +57,7 @@ spec:
           ports:
             - { name: admission, containerPort: {{ int .Values.ports.admission }} }
           resources: { requests: {{ toJson .Values.resources.members }} }
-          securityContext: {{- include "archipelago.confined" .Values.user | nindent 12 }}
+          securityContext: {{- include "archipelago.confinedOnHost" (list . .Values.user) | nindent 12 }}
           volumeMounts:
             - { name: state, mountPath: /var/lib/archipelago, readOnly: true }
             - { name: admission, mountPath: /etc/archipelago/admission, readOnly: true }
@@ -66,7 +66,7 @@ spec:
           image: {{ get $.Values.sidecars $name | quote }}
           args: {{ concat (list "--csi-address=/csi/csi.sock" "--leader-election" "--timeout=60s") $args | toJson }}
           resources: { requests: {{ toJson $.Values.resources.sidecar }} }
-          securityContext: {{- include "archipelago.confined" 0 | nindent 12 }}
+          securityContext: {{- include "archipelago.confinedOnHost" (list $ 0) | nindent 12 }}
           startupProbe: {{ merge (dict "failureThreshold" 1000000) $probe | toJson }}
           livenessProbe: {{ merge (dict "failureThreshold" 5) $probe | toJson }}
           volumeMounts: [{ name: socket, mountPath: /csi }]
@@ -75,7 +75,7 @@ spec:
           image: {{ quote .Values.sidecars.health }}
           args: [--csi-address=/csi/csi.sock, "--http-endpoint=:{{ int .Values.ports.health }}", --probe-timeout=5s]
           resources: { requests: {{ toJson .Values.resources.sidecar }} }
-          securityContext: {{- include "archipelago.confined" 0 | nindent 12 }}
+          securityContext: {{- include "archipelago.confinedOnHost" (list $ 0) | nindent 12 }}
           readinessProbe: {{ toJson $probe }}
           volumeMounts: [{ name: socket, mountPath: /csi }]
       volumes:

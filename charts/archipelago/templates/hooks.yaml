@@ -1,19 +1,11 @@
-{{- /* Takes the root, a name and an event. */ -}}
-{{- define "archipelago.hook" -}}
+# A node that cannot start stops the I/O of its host. So the new image and values must work before any node is replaced.
+# A rollback runs the hooks of the revision to which it returns.
 apiVersion: batch/v1
 kind: Job
-metadata:
-  {{- include "archipelago.metadata" (slice . 0 2) | nindent 2 }}
-  annotations:
-    helm.sh/hook: {{ last . }}
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
-{{- end -}}
-
-# A node that cannot start stops the I/O of its host. So the new image and values must work before any node is replaced.
-{{ include "archipelago.hook" (list . "check-upgrade" "pre-upgrade") }}
+metadata: {{- include "archipelago.hookMetadata" (list . "check-upgrade" "pre-upgrade,pre-rollback" 0) | nindent 2 }}
 spec:
   backoffLimit: 0
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 240
   template:
     metadata:
@@ -26,7 +18,7 @@ spec:
       automountServiceAccountToken: false
       restartPolicy: Never
       affinity: {{- include "archipelago.nodeAffinity" (list . "voter") | nindent 8 }}
-      tolerations: {{ toJson .Values.controller.tolerations }}
+      tolerations: {{ include "archipelago.jobTolerations" . }}
       initContainers:
         - {{ include "archipelago.prepare" . | indent 10 | trim }}
       containers:
@@ -35,16 +27,19 @@ spec:
           volumeMounts: {{- include "archipelago.nodeMounts" (list . "voter") | nindent 12 }}
       volumes: {{- include "archipelago.nodeVolumes" (list . "voter") | nindent 8 }}
 ---
-{{ include "archipelago.hook" (list . "check-uninstall" "pre-delete") }}
+apiVersion: batch/v1
+kind: Job
+metadata: {{- include "archipelago.hookMetadata" (list . "check-uninstall" "pre-delete" 0) | nindent 2 }}
 spec:
   backoffLimit: 0
+  ttlSecondsAfterFinished: 86400
   activeDeadlineSeconds: 240
   template:
     spec:
       {{- include "archipelago.pod" . | nindent 6 }}
       serviceAccountName: archipelago-controller
       restartPolicy: Never
-      tolerations: {{ toJson .Values.controller.tolerations }}
+      tolerations: {{ include "archipelago.jobTolerations" . }}
       containers:
         - name: check
           {{- include "archipelago.image" . | nindent 10 }}

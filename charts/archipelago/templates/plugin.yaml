@@ -23,6 +23,18 @@ spec:
       priorityClassName: system-node-critical
       affinity: {{- include "archipelago.nodeAffinity" (list . "voter" "worker") | nindent 8 }}
       tolerations: [{ operator: Exists }]
+      # If it fails, the driver does not register, and Kubernetes keeps pods with volumes off this host.
+      initContainers:
+        - name: prepare-host
+          {{- include "archipelago.image" . | nindent 10 }}
+          args: [kubernetes, prepare-host, --driver={{ .Values.devices.driver }}, --udev-rules=/run/udev/rules.d]
+          resources: { requests: {{ toJson .Values.resources.driver }} }
+          terminationMessagePolicy: FallbackToLogsOnError
+          securityContext: {{- include "archipelago.privileged" . | nindent 12 }}
+          volumeMounts:
+            - { name: dev, mountPath: /dev }
+            - { name: modules, mountPath: /lib/modules, readOnly: true }
+            - { name: udev-rules, mountPath: /run/udev/rules.d }
       containers:
         - name: driver
           {{- include "archipelago.image" . | nindent 10 }}
@@ -38,7 +50,7 @@ spec:
           image: {{ quote .Values.sidecars.registrar }}
           args: [--csi-address=/csi/csi.sock, {{ printf "--kubelet-registration-path=%s/csi.sock" $directory | quote }}]
           resources: { requests: {{ toJson .Values.resources.sidecar }} }
-          securityContext: {{- include "archipelago.confined" 0 | nindent 12 }}
+          securityContext: {{- include "archipelago.confinedOnHost" (list . 0) | nindent 12 }}
           volumeMounts:
             - { name: socket, mountPath: /csi }
             - { name: registration, mountPath: /registration }
@@ -46,6 +58,10 @@ spec:
         {{- include "archipelago.deviceVolumes" . | nindent 8 }}
         - name: kubelet
           hostPath: { path: {{ quote .Values.kubeletDirectory }}, type: Directory }
+        - name: modules
+          hostPath: { path: /lib/modules }
+        - name: udev-rules
+          hostPath: { path: /run/udev/rules.d, type: DirectoryOrCreate }
         - name: socket
           hostPath: { path: {{ quote $directory }}, type: DirectoryOrCreate }
         - name: registration

@@ -276,10 +276,10 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
   });
 
   it('replaces a lost voter', TIMEOUT, async () => {
-    await wipeWorker(site.hosts[2], HOST_STATE);
+    await wipeWorker(site.hosts[2]!, HOST_STATE);
     report({ lostVoter: await survive(() => site.run(operations('A lost voter')[0]!)) });
     await site.expectMembers(['host1', 'host2', 'host4'], []);
-    await startKubelet(site.hosts[0], site.hosts[2], 'host3');
+    await startKubelet(site.hosts[0], site.hosts[2]!, 'host3');
     await site.expectMembers(['host1', 'host2', 'host4'], ['host3']);
   });
 

@@ -1,10 +1,13 @@
 /** Lints and renders the Helm chart, and checks the result against the Kubernetes API types and against our commands. */
-import { readFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { PodSpec } from 'kubernetes-types/core/v1.d.ts';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import { run } from '../../../chaos/process/programs.ts';
+import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { VERSION } from '../../../src/daemon/version.ts';
 import { runCli } from '../../../src/gateway/cli/run.ts';
@@ -34,10 +37,10 @@ const EVERYTHING = {
 };
 
 const helm = (values: object, ...args: string[]) =>
-  run('helm', [...args, CHART, '--values=-', '--namespace=storage'], { input: JSON.stringify(values) });
+  run('helm', [...args, '--values=-', '--namespace=storage'], { input: JSON.stringify(values) });
 
-async function render(values: object, definitions: readonly string[] = []): Promise<Resource[]> {
-  const text = await helm(values, 'template', ...definitions.map((each) => `--api-versions=${each}`), 'release');
+async function render(values: object, definitions: readonly string[] = [], chart = CHART): Promise<Resource[]> {
+  const text = await helm(values, 'template', ...definitions.map((each) => `--api-versions=${each}`), 'release', chart);
   return parseAllDocuments(text).flatMap((document) => document.toJS() ?? []);
 }
 
@@ -74,7 +77,7 @@ requireTools(['helm'])('the Helm chart', () => {
   it('passes the linter, and renders only what Kubernetes accepts', async () => {
     const resources: Resource[] = [];
     for (const values of [CEPH, DIRECTORY, EVERYTHING]) {
-      expect(await helm(values, 'lint', '--strict')).toContain('0 chart(s) failed');
+      expect(await helm(values, 'lint', '--strict', CHART)).toContain('0 chart(s) failed');
       resources.push(...(await render(values)));
     }
     expect(await problemsOf(resources)).toBe('');
@@ -107,7 +110,7 @@ requireTools(['helm'])('the Helm chart', () => {
     const manifests = parseAllDocuments(readFileSync('kubernetes/driver.yaml', 'utf8')).map((each) => each.toJS());
     const sidecarsOf = (resources: readonly Resource[]) =>
       containersOf(resources)
-        .filter(({ image }) => image!.startsWith('registry.k8s.io'))
+        .filter(({ id, image }) => image!.startsWith('registry.k8s.io') && !id.startsWith('pull/'))
         .map(({ image, args }) => [
           image,
           ...args!.filter((arg) => !/http-endpoint|registration-path/.test(arg)).sort(),
@@ -126,9 +129,14 @@ requireTools(['helm'])('the Helm chart', () => {
     const { privileged = [], confined = [] } = Object.groupBy(containers, ({ securityContext }) =>
       securityContext!.privileged ? 'privileged' : 'confined',
     );
-    expect(privileged.map(({ id }) => id).sort()).toEqual(['controller/driver', 'devices/devices', 'plugin/driver']);
+    expect(privileged.map(({ id }) => id).sort()).toEqual([
+      'controller/driver',
+      'devices/devices',
+      'plugin/driver',
+      'plugin/prepare-host',
+    ]);
     for (const { id, securityContext } of confined) {
-      const runAsUser = /\/(node|members|check)$/.test(id) ? 61007 : 0;
+      const runAsUser = /^pull\/|\/(node|members|check)$/.test(id) ? 61007 : 0;
       expect(securityContext, id).toMatchObject({
         runAsUser,
         readOnlyRootFilesystem: true,
@@ -144,6 +152,62 @@ requireTools(['helm'])('the Helm chart', () => {
     expect(await specOf({ ...EVERYTHING, ...REQUIRED, voters: ['x'], workers: { nodeSelector: { a: 'b' } } })).toEqual(
       spec,
     );
+  });
+
+  it("upgrades with only the previous chart's values, and keeps its template of the device helpers", async () => {
+    const previous = join(await earlierVersion(PREVIOUS_LEVEL), CHART);
+    // `--reuse-values` replaces the chart's defaults with those of the installed one.
+    const reused = mkdtempSync(join(tmpdir(), 'arch-chart-'));
+    onTestFinished(() => rmSync(reused, { recursive: true }));
+    cpSync(CHART, reused, { recursive: true });
+    cpSync(join(previous, 'values.yaml'), join(reused, 'values.yaml'));
+    const values = { ...CEPH, devices: { imageTag: 'kept' } };
+    const resources = await render(values);
+    expect(podsOf(await render(values, [], reused))).toEqual(podsOf(resources));
+    const helpersOf = (all: readonly Resource[]) => all.find((each) => nameOf(each) === 'devices')!['spec'];
+    expect(helpersOf(resources)).toEqual(helpersOf(await render(values, [], previous)));
+  });
+
+  it("pulls each DaemonSet's images on the nodes' hosts before an upgrade and a rollback", async () => {
+    const image = { ...EVERYTHING.image, pullPolicy: 'Always' };
+    const resources = await render({ ...EVERYTHING, image, devices: { imageTag: 'other' } });
+    const daemonSets = resources.filter(({ kind }) => kind === 'DaemonSet');
+    const { pull, plugin } = podsOf(daemonSets);
+    expect(new Set(pull!.initContainers!.map(({ image }) => image))).toEqual(
+      new Set(containersOf(daemonSets).map(({ image }) => image)),
+    );
+    const { affinity, tolerations } = plugin!;
+    expect(pull).toMatchObject({ affinity, tolerations, imagePullSecrets: [{ name: 'registry' }] });
+    const policies = Object.fromEntries(
+      containersOf(daemonSets).map(({ id, imagePullPolicy }) => [id, imagePullPolicy]),
+    );
+    expect(policies).toMatchObject({
+      'pull/product': 'Always',
+      'worker/prepare': 'IfNotPresent',
+      'worker/node': 'IfNotPresent',
+    });
+
+    const hooks = resources.flatMap((each) => {
+      const { annotations = {} } = each.metadata as { annotations?: Record<string, string> };
+      const isCheck = annotations['helm.sh/hook'] === 'pre-upgrade,pre-rollback';
+      return isCheck ? [`${annotations['helm.sh/hook-weight']} ${each.kind} ${nameOf(each)}`] : [];
+    });
+    expect(hooks).toEqual(expect.arrayContaining(['-1 DaemonSet pull', '0 Job check-upgrade', '1 Job check-images']));
+  });
+
+  it("sets the SELinux type of the confined containers that use the host's directories or the socket", async () => {
+    for (const [seLinuxType, expected] of [
+      [undefined, { type: 'spc_t' }],
+      ['super_t', { type: 'super_t' }],
+      ['', undefined],
+    ] as const) {
+      for (const { id, securityContext, volumeMounts } of containersOf(
+        await render({ ...CEPH, seLinuxType }, DEFINITIONS),
+      )) {
+        const needsType = volumeMounts !== undefined && !securityContext!.privileged;
+        expect(securityContext!.seLinuxOptions, id).toEqual(needsType ? expected : undefined);
+      }
+    }
   });
 
   it('configures nodes that listen only on what the values name', async () => {

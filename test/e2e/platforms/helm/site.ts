@@ -1,4 +1,4 @@
-/** Four Kubernetes hosts on Ceph, and the commands of the guides for them. */
+/** Kubernetes hosts on Ceph, and the commands of the guides for them. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Pod } from 'kubernetes-types/core/v1.d.ts';
@@ -21,9 +21,15 @@ const INSTALLATION = blocksOf('docs/guides/kubernetes.md', 'sh', 'Installation')
 const CLI_FUNCTION = INSTALLATION[3]!.split('\n')[0]!;
 const CAPABILITIES = `mon 'allow r' osd 'allow rw pool=maps namespace=kubernetes, allow rw pool=blocks namespace=kubernetes'`;
 
+interface SiteOptions {
+  readonly hostCount?: number;
+  /** Further images, as for `buildProductImages`. */
+  readonly programs?: Readonly<Record<string, string>>;
+}
+
 export class Site {
   /** The first has the control plane. The last is the only worker. */
-  readonly hosts: readonly [Host, Host, Host, Host];
+  readonly hosts: readonly [Host, ...Host[]];
   private readonly cephDirectory: string;
 
   constructor(hosts: Site['hosts'], cephDirectory: string) {
@@ -31,18 +37,22 @@ export class Site {
     this.cephDirectory = cephDirectory;
   }
 
-  static async create(atEnd: AtEnd, versions: Readonly<Record<string, string>> = VERSIONS): Promise<Site> {
+  static async create(
+    atEnd: AtEnd,
+    versions: Readonly<Record<string, string>> = VERSIONS,
+    { hostCount = 4, programs }: SiteOptions = {},
+  ): Promise<Site> {
     const network = await Hosts.create(atEnd);
-    const [ceph, archive] = await Promise.all([network.startCeph(), buildProductImages(network, versions)]);
+    const [ceph, archive] = await Promise.all([network.startCeph(), buildProductImages(network, versions, programs)]);
     const first = await addKubernetesHost(network, {});
     const addWorker = () => addKubernetesWorker(network, first);
-    const hosts = [first, ...(await Promise.all([addWorker(), addWorker(), addWorker()]))] as const;
+    const hosts = [first, ...(await Promise.all(Array.from({ length: hostCount - 1 }, addWorker)))] as const;
     await importImages(archive, hosts);
     return new Site(hosts, ceph);
   }
 
   get worker(): Host {
-    return this.hosts[3];
+    return this.hosts.at(-1)!;
   }
 
   /** Runs a script as the administrator of the guides. */
@@ -68,9 +78,10 @@ export class Site {
   }
 
   /** The guide's command. `options` are appended, and `store` replaces its last line. */
-  install(options = '', store?: string): Promise<string> {
+  install(options = '', store?: string, chart = 'charts/archipelago'): Promise<string> {
     const command = INSTALLATION[2]!
       .replace('registry.example.org/archipelago', PRODUCT_REPOSITORY)
+      .replace('charts/archipelago', chart)
       .replace('10.0.0.254', this.monitor())
       .trim()
       .replace(/.*$/, (line) => store ?? line);

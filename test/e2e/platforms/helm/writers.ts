@@ -38,7 +38,7 @@ function scriptOf(kind: Kind): string {
     done`;
 }
 
-function workloadOf(kind: Kind): StatefulSet {
+function workloadOf(kind: Kind, host: string): StatefulSet {
   const labels = { role: 'writer', kind };
   const logs = { name: 'logs', mountPath: '/logs' };
   const mounts =
@@ -46,7 +46,7 @@ function workloadOf(kind: Kind): StatefulSet {
       ? { volumeMounts: [logs], volumeDevices: [{ name: 'data', devicePath: '/data' }] }
       : { volumeMounts: [logs, { name: 'data', mountPath: '/data' }] };
   const command = ['sh', '-c', scriptOf(kind).replaceAll('$', '$$$$')];
-  const preference = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['host4'] }] };
+  const preference = { matchExpressions: [{ key: 'kubernetes.io/hostname', operator: 'In', values: [host] }] };
   const claim = { storageClassName: 'archipelago', accessModes: ['ReadWriteOnce'] };
   const volumeMode = kind === 'block' ? 'Block' : 'Filesystem';
   return {
@@ -81,7 +81,7 @@ export class Writers {
   }
 
   async start(): Promise<void> {
-    await this.site.create(KINDS.map(workloadOf));
+    await this.site.create(KINDS.map((kind) => workloadOf(kind, `host${this.site.hosts.length}`)));
     await this.expectProgress();
   }
 

@@ -247,6 +247,7 @@ function register(name: string): void {
   });
 }
 
+if (options['version']) process.exit(0);
 // Process 1 of a container has no default signal handlers.
 process.once('SIGTERM', () => process.exit(0));
 const driver = await waitForDriver();

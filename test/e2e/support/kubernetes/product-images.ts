@@ -1,7 +1,7 @@
 /** Builds debian/Dockerfile with Docker, from local packages alone. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { readFile } from 'node:fs/promises';
+import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
@@ -17,13 +17,19 @@ export const PRODUCT_IMAGE_TOOLS = [...PACKAGE_TOOLS, 'docker', 'ceph-20'];
 /** Each test file has its own repository, so that it removes no Docker tag of another file that runs at the same time. */
 export const PRODUCT_REPOSITORY = `localhost/archipelago-${randomUUID()}`;
 
+const HOME = '/usr/lib/archipelago';
 const DOCKERFILE = resolve(import.meta.dirname, '../../../../debian/Dockerfile');
 
 /**
  * Builds an image of this checkout for each tag, with the given package version. Resolves to the name of their archive,
- * for `importImages`. Docker keeps no image.
+ * for `importImages`. Docker keeps no image. `programs` has further tags: each is the first image with the `src`, `bin`
+ * and version of another directory, which is much faster than another package.
  */
-export async function buildProductImages(hosts: Hosts, versions: Readonly<Record<string, string>>): Promise<string> {
+export async function buildProductImages(
+  hosts: Hosts,
+  versions: Readonly<Record<string, string>>,
+  programs: Readonly<Record<string, string>> = {},
+): Promise<string> {
   const archive = `${randomUUID()}.tar`;
   const ending = new Ending();
   try {
@@ -31,6 +37,8 @@ export async function buildProductImages(hosts: Hosts, versions: Readonly<Record
     const images: string[] = [];
     for (const [tag, version] of Object.entries(versions))
       images.push(await buildProductImage(base, hosts.directory(`package-${tag}`), tag, version, ending.add));
+    for (const [tag, program] of Object.entries(programs))
+      images.push(await replaceProgram(images[0]!, program, hosts.directory(`program-${tag}`), tag, ending.add));
     await run('docker', ['save', `--output=${join(imagesDirectory(hosts), archive)}`, ...images]);
     return archive;
   } finally {
@@ -51,6 +59,27 @@ export async function buildProductImage(
   atEnd(() => runToEnd('docker', ['image', 'rm', image]));
   const options = [`--build-arg=BASE=${base}`, `--build-arg=http_proxy=${proxy}`, `--file=${DOCKERFILE}`];
   await run('docker', ['build', '--force-rm', '--network=host', ...options, `--tag=${image}`, context]);
+  return image;
+}
+
+async function replaceProgram(
+  base: string,
+  program: string,
+  context: string,
+  tag: string,
+  atEnd: AtEnd,
+): Promise<string> {
+  const image = `${PRODUCT_REPOSITORY}:${tag}`;
+  for (const name of ['src', 'bin']) await cp(join(program, name), join(context, name), { recursive: true });
+  const { version } = JSON.parse(await readFile(join(program, 'package.json'), 'utf8'));
+  const dockerfile = `FROM ${base}
+    USER root
+    RUN cd ${HOME} && rm -r src bin && sed -i '/"version"/ s/: ".*"/: "${version}"/' package.json
+    COPY . ${HOME}/
+    USER 61007:61007`;
+  await writeFile(join(context, 'Dockerfile'), dockerfile);
+  atEnd(() => runToEnd('docker', ['image', 'rm', image]));
+  await run('docker', ['build', '--force-rm', '--network=host', `--tag=${image}`, context]);
   return image;
 }
 
