@@ -3,6 +3,8 @@ import { afterAll, beforeAll, describe } from 'vitest';
 import { Ending } from '../../../chaos/process/ending.ts';
 import { requireTools } from '../../support/tools.ts';
 import { usePackage } from '../support/host-setup.ts';
+import { testActiveActive } from './cloud/active-active.ts';
+import { testBackup } from './cloud/backup.ts';
 import { testChurn } from './cloud/churn.ts';
 import { CLOUD_TOOLS, OpenStackCloud } from './cloud/cloud.ts';
 import { testGuide } from './cloud/guide.ts';
@@ -23,7 +25,9 @@ requireTools(CLOUD_TOOLS)('OpenStack', () => {
   afterAll(() => ending.run());
 
   describe('guide', { timeout: TIMEOUT_MS }, () => testGuide(() => cloud));
+  describe('backup', { timeout: TIMEOUT_MS }, () => testBackup(() => cloud));
   describe('churn', { timeout: TIMEOUT_MS }, () => testChurn(() => cloud));
   describe('tempest', { timeout: TIMEOUT_MS }, () => testTempest(() => cloud));
   describe('timing', { timeout: TIMEOUT_MS }, () => testTiming(() => cloud));
+  describe('active-active', { timeout: TIMEOUT_MS }, () => testActiveActive(() => cloud));
 });

@@ -1,4 +1,4 @@
-"""churn.py PHASE NODE: sends one request for each of 50 volumes at once, and kills cinder-volume and a node meanwhile.
+"""churn.py PHASE [COMMAND]: sends one request for each of 50 volumes at once. COMMAND kills services meanwhile.
 
 Like a user, it repeats the requests that have failed. It prints how many those were.
 """
@@ -63,10 +63,9 @@ def send(phase, name, volume):
         phase(name, volume)
 
 
-def kill_services(phase, node):
+def kill_services(phase, command):
     assert wait_until(lambda: len(list_pending(phase)) <= len(NAMES) - KILL_AFTER, STALL_SECONDS, 0.1)
-    subprocess.run(["systemctl", "kill", "--signal=KILL", "cinder-volume"], check=True)
-    subprocess.run(["ssh", f"host{node}", f"systemctl kill --signal=KILL archipelago@n{node}"], check=True)
+    subprocess.run(command, shell=True, check=True)
     return len(list_pending(phase))
 
 
@@ -80,13 +79,13 @@ def settle(phase):
     return current
 
 
-def run(phase, node):
+def run(phase, command=None):
     report, pending = {"repeated": 0}, list_pending(phase)
     for attempt in range(ROUNDS):
         with ThreadPoolExecutor(len(NAMES)) as pool:
             requests = [pool.submit(send, phase, name, volume) for name, volume in pending.items()]
-            if attempt == 0:
-                report["pendingAtKill"] = kill_services(phase, node)
+            if attempt == 0 and command:
+                report["pendingAtKill"] = kill_services(phase, command)
             for request in requests:
                 request.result()
         if not (pending := settle(phase)):
@@ -95,4 +94,4 @@ def run(phase, node):
     sys.exit(f"these have failed: { {name: volume and volume.status for name, volume in pending.items()} }")
 
 
-print(json.dumps(run({phase.__name__: phase for phase in GOALS}[sys.argv[1]], sys.argv[2])))
+print(json.dumps(run({phase.__name__: phase for phase in GOALS}[sys.argv[1]], *sys.argv[2:])))

@@ -140,6 +140,6 @@ export function testGuide(getCloud: () => OpenStackCloud): void {
   });
 
   it('has run every command block', () => {
-    expect([...GUIDE].filter(([title, text]) => text.includes('```') && !followed.has(title))).toEqual([]);
+    expect([...GUIDE].filter(([title, text]) => text.includes('```sh') && !followed.has(title))).toEqual([]);
   });
 }

@@ -57,22 +57,30 @@ export async function locate(cloud: OpenStackCloud, name: string): Promise<Place
   expect(view.status).toBe('ACTIVE');
   const node = Number(view['OS-EXT-SRV-ATTR:host'].at(-1));
   const console = new Console(cloud.host(node).path(`/var/lib/nova/instances/${view.id}/console.log`));
-  return { id: view.id, node, volume: `volume-${view.volumes_attached[0]!.id}`, console };
+  // A migration that copies a volume gives it another name.
+  const { id } = view.volumes_attached[0]!;
+  const nameId = (await cloud.openstack(`volume show ${id}`))['os-vol-mig-status-attr:name_id'];
+  return { id: view.id, node, volume: `volume-${nameId ?? id}`, console };
 }
 
-/**
- * Checks that the guest writes without a gap or a repetition, that only its node has the volume open, and that the
- * volume has every acknowledged write. `earlier` has the consoles from before its live migrations.
- */
-export async function expectWriting(cloud: OpenStackCloud, server: Placement, ...earlier: Console[]): Promise<void> {
+/** Checks that the guest writes without a gap or a repetition. Resolves to the last number. */
+export async function expectProgress(server: Placement, ...earlier: Console[]): Promise<number> {
   const read = () => writesOf(...earlier, server.console);
   const count = read().length + PROGRESS_WRITES;
   await eventually(`server ${server.id} writes`, () => read().length >= count);
   const writes = read();
   expect(writes).toEqual(writes.map((_, index) => writes[0]! + index));
+  return writes.at(-1)!;
+}
+
+/**
+ * Checks that the guest makes progress, that only its node has the volume open, and that the
+ * volume has every acknowledged write. `earlier` has the consoles from before its live migrations.
+ */
+export async function expectWriting(cloud: OpenStackCloud, server: Placement, ...earlier: Console[]): Promise<void> {
+  const last = await expectProgress(server, ...earlier);
   const { hold } = await cloud.get<{ hold: { nodes: string[] } }>(`volumes/${server.volume}`);
   expect(hold.nodes).toEqual([`n${server.node}`]);
-  const last = writes.at(-1)!;
   await cloud.run(`qemu-img dd -f raw bs=${(last + 1) * SECTOR_BYTES} count=1 of=/mnt/shared/read.raw \\
     if="$(archipelago volume uri ${server.volume})"`);
   expect(countWrites(readFileSync(join(cloud.shared, 'read.raw')))).toBe(last);

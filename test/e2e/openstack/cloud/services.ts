@@ -38,6 +38,18 @@ export function appendSettings(file: string, ...parts: readonly Sections[]): str
   return `cat >>${file} <<'END'\n${lines.join('\n')}\nEND`;
 }
 
+export const RBD_BACKEND = {
+  volume_driver: 'cinder.volume.drivers.rbd.RBDDriver',
+  rbd_ceph_conf: '/etc/ceph/ceph.conf',
+  rbd_pool: 'volumes',
+  rbd_user: 'admin',
+};
+
+/** Can be repeated. */
+export const CREATE_RBD_POOLS = `
+  grep -A 1 -F '[client.admin]' /ceph/keyring >/etc/ceph/ceph.client.admin.keyring
+  for pool in images volumes; do ceph osd pool create $pool 16; rbd pool init $pool; done`;
+
 const databaseUrl = (name: string) => `mysql+pymysql://openstack:${PASSWORD}@127.0.0.1/${name}`;
 const database = (name: string) => ({ connection: databaseUrl(name), max_pool_size: 20 });
 

@@ -5,21 +5,13 @@
  */
 import { beforeAll, expect, it } from 'vitest';
 import type { OpenStackCloud } from './cloud.ts';
-import { appendSettings } from './services.ts';
+import { appendSettings, CREATE_RBD_POOLS, RBD_BACKEND } from './services.ts';
 
 /** Each volume type, with its store in Glance. */
 const STORES = { archipelago: 'archipelago', rbd: 'rbd', cached: 'rbd' };
 
-const RBD_BACKEND = {
-  volume_driver: 'cinder.volume.drivers.rbd.RBDDriver',
-  rbd_ceph_conf: '/etc/ceph/ceph.conf',
-  rbd_pool: 'volumes',
-  rbd_user: 'admin',
-};
-
 const addPeer = (project: string, user: string) => `
-  grep -A 1 -F '[client.admin]' /ceph/keyring >/etc/ceph/ceph.client.admin.keyring
-  for pool in images volumes; do ceph osd pool create $pool 16; rbd pool init $pool; done
+${CREATE_RBD_POOLS}
 ${appendSettings('/etc/glance/glance-api.conf', {
   DEFAULT: { enabled_backends: 'archipelago:archipelago,rbd:rbd', show_image_direct_url: true },
   rbd: { rbd_store_ceph_conf: '/etc/ceph/ceph.conf', rbd_store_user: 'admin' },
