@@ -36,7 +36,7 @@ packages=(
   faketime strace acl             # clock skew, a slow disk and ACLs, for the tests of `doctor`
   glusterfs-server                # a directory that several hosts share
   mypy libperl-critic-perl shellcheck # `npm run check`
-  libjson-perl                    # the Proxmox plugin
+  libjson-perl lvm2               # the Proxmox plugin, and the LVM filter that its package sets
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
 )

@@ -1,6 +1,6 @@
 /**
- * The maintainer scripts that link the Proxmox VE plugin, under the real dpkg in an empty root directory. The package
- * lacks the program, and a small package stands in for Proxmox.
+ * The maintainer scripts that link the Proxmox VE plugin and set LVM's filter, under the real dpkg in an empty root
+ * directory. The package lacks the program, and a small package stands in for Proxmox.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -8,12 +8,14 @@ import { beforeEach, expect, it } from 'vitest';
 import { addMaintainerScripts, addProxmox } from '../../../scripts/package/contents.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
-import { temporaryDirectory } from '../support/clients.ts';
+import { ADMIN_PATH, temporaryDirectory } from '../support/clients.ts';
 import { buildSmallPackage } from '../support/debian-package.ts';
-import { runToEnd } from '../support/processes.ts';
+import { run, runToEnd } from '../support/processes.ts';
 
 const LIBRARY = 'usr/share/perl5/PVE';
 const PLUGINS = `${LIBRARY}/Storage/Custom`;
+const LVM_CONFIG = 'etc/lvm/lvm.conf';
+const PROXMOX_RULES = '"r|/dev/zd.*|","r|/dev/rbd.*|"';
 const NAMES = ['Archipelago', 'ArchipelagoPlugin.pm'];
 
 /** Each reload records the plugins that it finds. */
@@ -21,7 +23,7 @@ const PROXMOX_POSTINST = `#!/bin/sh
 if [ "$1" = triggered ]; then echo $(ls "$DPKG_ROOT/${PLUGINS}" 2>/dev/null) >>"$DPKG_ROOT/reloads"; fi
 `;
 
-requireTools(['root', 'dpkg-deb'])('the Proxmox VE plugin in the Debian package', () => {
+requireTools(['root', 'dpkg-deb', 'lvmconfig'])('the Proxmox VE plugin in the Debian package', () => {
   let root: string;
 
   function write(path: string, text: string): void {
@@ -31,7 +33,7 @@ requireTools(['root', 'dpkg-deb'])('the Proxmox VE plugin in the Debian package'
 
   async function dpkg(...args: string[]): Promise<string> {
     const options = [`--root=${root}`, `--log=${root}/dpkg.log`, '--force-script-chrootless'];
-    const { status, stderr } = await runToEnd('dpkg', [...options, ...args]);
+    const { status, stderr } = await runToEnd('dpkg', [...options, ...args], { environment: ADMIN_PATH });
     expect(status, stderr).toBe(0);
     return stderr;
   }
@@ -49,6 +51,11 @@ requireTools(['root', 'dpkg-deb'])('the Proxmox VE plugin in the Debian package'
     });
   const exists = (path: string) => existsSync(join(root, path));
   const reloads = () => readFileSync(join(root, 'reloads'), 'utf8').split('\n').slice(0, -1);
+
+  const lvmConfig = () => readFileSync(join(root, LVM_CONFIG), 'utf8');
+  const lvmFilter = () =>
+    run('lvmconfig', ['devices/global_filter'], { environment: { ...ADMIN_PATH, LVM_SYSTEM_DIR: `${root}/etc/lvm` } });
+  const filterOf = (rules: string) => `devices {\n\t# global_filter = [ "a|.*|" ]\n\tglobal_filter = [${rules}]\n}\n`;
 
   function expectLinks(): void {
     expect(readdirSync(join(root, PLUGINS))).toEqual(NAMES);
@@ -103,6 +110,49 @@ requireTools(['root', 'dpkg-deb'])('the Proxmox VE plugin in the Debian package'
       expect(readFileSync(join(root, PLUGINS, file), 'utf8')).toBe('foreign');
     },
   );
+
+  it.each([
+    ["Proxmox's filter", filterOf(PROXMOX_RULES), PROXMOX_RULES],
+    ['a filter of several lines', filterOf('\n"a|.*|", # all\n"r|x|"\n').replaceAll('\n', '\r\n'), '"a|.*|","r|x|"'],
+  ])('adds one rule to %s, and takes it back', async (_, config, rules) => {
+    write(LVM_CONFIG, config);
+    await dpkg('--install', await ours());
+    expect(lvmConfig()).toBe(config);
+    await dpkg('--install', await proxmox());
+    await dpkg('--install', await ours('1.1.0'));
+    expect((await lvmFilter()).trim()).toBe(`global_filter=["r|^/dev/nbd|",${rules}]`);
+    await dpkg('--remove', 'archipelago');
+    expect([lvmConfig(), readdirSync(join(root, 'etc/lvm'))]).toEqual([config, ['lvm.conf']]);
+  });
+
+  it('does not add a rule again that an operator has removed', async () => {
+    write(LVM_CONFIG, filterOf(PROXMOX_RULES));
+    await dpkg('--install', await proxmox(), await ours());
+    write(LVM_CONFIG, lvmConfig().replace('"r|^/dev/nbd|"', '"r|/dev/sdz|"'));
+    await dpkg('--install', await ours('1.1.0'));
+    await dpkg('--remove', 'archipelago');
+    expect(lvmConfig()).toBe(filterOf(`"r|/dev/sdz|",${PROXMOX_RULES}`));
+  });
+
+  it.each<[string, string, Record<string, string>, RegExp]>([
+    ['has a rule for nbd', filterOf('"a|/dev/nbd3|"'), {}, /^$/],
+    ['is left to Proxmox', 'devices {\n}\n', {}, /^$/],
+    ['is no list', 'devices {\nglobal_filter="r|/dev/zd.*|"\n}\n', {}, /cannot change/],
+    [
+      'another file overrides',
+      filterOf(PROXMOX_RULES),
+      { 'etc/lvm/lvmlocal.conf': filterOf('"r|x|"') },
+      /cannot change/,
+    ],
+    ['is needed', filterOf(PROXMOX_RULES), { 'sys/class/block/nbd0p1/holders/dm-0': '' }, /part of another device/],
+  ])('keeps an LVM filter that %s', async (_, config, files, warning) => {
+    for (const [path, text] of Object.entries({ ...files, [LVM_CONFIG]: config })) write(path, text);
+    await dpkg('--install', await proxmox());
+    expect(await dpkg('--install', await ours())).toMatch(warning);
+    expect(lvmConfig()).toBe(config);
+    await dpkg('--purge', 'archipelago');
+    expect(lvmConfig()).toBe(config);
+  });
 
   it("repairs a missing link, and keeps another vendor's plugin", async () => {
     write(`${PLUGINS}/OtherPlugin.pm`, '');
