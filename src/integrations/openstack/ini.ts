@@ -17,7 +17,10 @@ export function parseIni(text: string): Sections {
   const sections: Sections = Object.create(null);
   let options: Record<string, string> = {};
   let lastKey: string | null = null;
-  for (const line of text.split('\n').map((each) => each.trimEnd())) {
+  for (const line of text
+    .replace(/^\ufeff/, '')
+    .split('\n')
+    .map((each) => each.trimEnd())) {
     const [, section] = /^\[(.+)]$/.exec(line) ?? [];
     const option = /^([^\s#;[][^=:]*)[=:](.*)$/s.exec(line) ?? [];
     const [, key, value = ''] = option.map((part) => part.trim());

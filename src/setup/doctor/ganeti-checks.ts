@@ -1,5 +1,5 @@
 /** Checks of a Ganeti host. Ganeti's own `gnt-storage diagnose` tests only that the provider's files exist. */
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
 import { listInPages } from '../../api/client/pages.ts';
@@ -9,6 +9,7 @@ import { loadConfig } from '../../daemon/config.ts';
 import { ALIAS_MARKER, NBD_ALIAS, NbdAlias } from '../../daemon/nbd-alias.ts';
 import { findProviders, GANETI_PATHS, inspectProvider, readSettings } from '../../integrations/ganeti/install.ts';
 import { quoted } from '../../terminal/text.ts';
+import { readConfigFile } from './config-files.ts';
 import { error, note, sentence, warning } from './findings.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
@@ -69,7 +70,7 @@ async function* examineHost(clock: Clock, paths: typeof GANETI_PATHS): AsyncGene
   if (!statSync(paths.logs, { throwIfNoEntry: false })?.isDirectory())
     yield error('ganeti', `Ganeti's log directory ${paths.logs} is missing.`, NO_DISKS, `Run ${install}.`);
 
-  const config = pathExists(paths.config) ? (JSON.parse(readFileSync(paths.config, 'utf8')) as GanetiConfig) : null;
+  const config = pathExists(paths.config) ? (JSON.parse(readConfigFile(paths.config)) as GanetiConfig) : null;
   if (config !== null) yield* [...checkSettings(config), ...checkAccess(config, dirname(paths.config))];
   if (!socket) return;
   const { request } = new AdminClient(socket, clock, { timeoutMs: RESPONSE_TIMEOUT_MS });
@@ -115,7 +116,7 @@ function* checkSettings({ cluster }: GanetiConfig): Generator<Finding> {
 /** Instances keep running through an upgrade to Ganeti 3.1, and fail only at their next start. */
 function* checkAccess({ cluster, nodegroups = {}, disks }: GanetiConfig, directory: string): Generator<Finding> {
   const versionFile = join(directory, 'ssconf_release_version');
-  if (!pathExists(versionFile) || !readFileSync(versionFile, 'utf8').startsWith('3.1.')) return;
+  if (!pathExists(versionFile) || !readConfigFile(versionFile).startsWith('3.1.')) return;
   const places = [
     { place: 'the cluster', params: cluster.diskparams?.ext },
     ...Object.values(nodegroups).map(({ name, diskparams }) => ({ place: `group ${name}`, params: diskparams?.ext })),

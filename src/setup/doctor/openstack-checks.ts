@@ -1,5 +1,5 @@
 /** Checks of the settings of Cinder, Nova and Glance on this host. They apply only where a file names our drivers. */
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { getCACertificates } from 'node:tls';
 import { AdminClient } from '../../api/client/client.ts';
@@ -28,6 +28,7 @@ import {
   STORE_TYPE,
   VOLUME_DRIVER,
 } from '../../integrations/openstack/settings.ts';
+import { readConfigFile } from './config-files.ts';
 import { error, note, octal, sentence, warning } from './findings.ts';
 import { isClosedTo } from './socket-checks.ts';
 
@@ -90,7 +91,7 @@ function readFiles(etc: string, service: Service): string[] {
       .sort()
       .map((name) => join(directory, name)),
   );
-  return [...files, ...further].filter((path) => pathExists(path)).map((path) => readFileSync(path, 'utf8'));
+  return [...files, ...further].filter((path) => pathExists(path)).map(readConfigFile);
 }
 
 const merge = (texts: readonly string[]): Sections => parseIni(texts.join('\n\n'));

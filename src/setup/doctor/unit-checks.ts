@@ -1,9 +1,10 @@
 /** Checks of systemd units that were copied to /etc, where no upgrade replaces them. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Finding } from '../../api/host/doctor.ts';
 import type { Installation } from '../../base/index.ts';
 import { quoted } from '../../terminal/text.ts';
+import { readConfigFile } from './config-files.ts';
 import { note, warning } from './findings.ts';
 
 const PACKAGE_UNITS = '/lib/systemd/system';
@@ -53,7 +54,7 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
 
 /** Returns the KEY=VALUE lines of a unit file. */
 function settingsOf(file: string): string[] {
-  return readFileSync(file, 'utf8')
+  return readConfigFile(file)
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => /^\w+=/.test(line));

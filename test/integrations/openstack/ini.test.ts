@@ -10,6 +10,10 @@ it('reads comments, quotes, colons, continuations and repeated sections', () => 
   expect(parseList(sections['DEFAULT']!['d'])).toEqual(['1', '2']);
 });
 
+it('reads the first section after a byte order mark', () => {
+  expect({ ...parseIni('\ufeff[DEFAULT]\r\na = 1\r\n') }).toEqual({ DEFAULT: { a: '1' } });
+});
+
 it('reads a key with a million blanks, on which a backtracking search would hang', () => {
   const key = `a${' \r'.repeat(500_000)}b`;
   expect(parseIni(`[s]\n${key} = 1`)['s']).toEqual({ [key]: '1' });

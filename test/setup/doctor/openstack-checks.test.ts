@@ -10,6 +10,7 @@ import { systemClock } from '../../../src/daemon/clock.ts';
 import { formatSettings } from '../../../src/integrations/openstack/ini.ts';
 import { CONFIG_FILES, SERVICES, type Service, settingsOf } from '../../../src/integrations/openstack/settings.ts';
 import { checkOpenStack } from '../../../src/setup/doctor/openstack-checks.ts';
+import { WINDOWS_ENCODINGS } from '../../support/windows-text.ts';
 
 vi.mock('node:fs', { spy: true });
 
@@ -69,6 +70,16 @@ it('finds nothing without OpenStack, with other drivers, or with the printed set
   expect(await check()).toEqual([]);
   applySettings();
   expect(await check()).toEqual([]);
+});
+
+it.each(WINDOWS_ENCODINGS)('reads a file with %s like any other', async (_, encode) => {
+  applySettings();
+  const text = '[DEFAULT]\nshow_image_direct_url = true\n';
+  override('glance', text)();
+  const findings = await check();
+  writeFileSync(join(etc, `${CONFIG_FILES.glance[0]}.d/local.conf`), encode(text));
+  expect(findings).not.toEqual([]);
+  expect(await check()).toEqual(findings);
 });
 
 it("warns if Glance's former store has images and is no longer enabled", async () => {
