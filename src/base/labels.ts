@@ -21,7 +21,7 @@ export const BACKUP_PART_LABEL = 'archipelago/backup-part.';
 export const RECOVERED_LABEL = 'archipelago/recovered';
 /** The open of `volume map --mount`, as `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */
 export const MOUNTED_LABEL = 'archipelago/mounted';
-/** The Ganeti provider is removing the volume, so only nodes that have it open serve host devices. */
+/** Ganeti or Proxmox is removing the volume, so only nodes that have it open serve host devices. */
 export const REMOVING_LABEL = 'archipelago/removing';
 /** Version 0.3.0 ran mkfs on the volume itself, and set this label while it ran. */
 export const FORMATTING_LABEL = 'archipelago/formatting';

@@ -18,8 +18,16 @@ import {
   UNIT_DIRECTORY,
   withTimeout,
 } from '../../base/index.ts';
+import { readConfigFile } from './config-files.ts';
 import { error, note, sentence, unchecked, warning } from './findings.ts';
-import { isScannedByLvm, parseGuest, parseStorages, RECONNECTING_MACHINE, type Storage } from './proxmox-config.ts';
+import {
+  type Guest,
+  isScannedByLvm,
+  parseGuest,
+  parseStorages,
+  RECONNECTING_MACHINE,
+  type Storage,
+} from './proxmox-config.ts';
 
 const CHECK = 'proxmox';
 const RESPONSE_TIMEOUT_MS = 10_000;
@@ -32,6 +40,7 @@ const LIBRARY = 'usr/share/perl5/PVE';
 const PACKAGED_LIBRARY = 'usr/share/archipelago/proxmox/PVE';
 const PLUGIN = 'Storage/Custom/ArchipelagoPlugin.pm';
 const LVM_CONFIG = 'usr/sbin/lvmconfig';
+const LINK_DIRECTORY = '/run/archipelago-proxmox';
 const WAIT_UNIT = 'archipelago-proxmox.service';
 const GUEST_UNITS = ['pve-guests.service', 'pve-ha-lrm.service'];
 
@@ -39,10 +48,16 @@ const NO_STORAGES =
   'This host cannot use a storage of the type archipelago. When it changes any storage, Proxmox deletes those ' +
   'entries from storage.cfg, for all hosts.';
 const EARLY_GUESTS = 'At boot, Proxmox can start guests before their disks are available.';
+const NO_RECONNECTION =
+  'Their QEMU cannot reconnect to the node. A lost connection ends their I/O, and their disks cannot grow online.';
 
 interface Host {
   readonly root: string;
   readonly clock: Clock;
+}
+
+interface LocalGuest extends Guest {
+  readonly id: number;
 }
 
 /** Finds nothing on a host without Proxmox VE. */
@@ -95,7 +110,7 @@ async function checkStorages(host: Host, isLoaded: boolean): Promise<Finding[]> 
   // This link exists only while /etc/pve is mounted. Without it, a missing storage.cfg would mean nothing.
   const hostName = basename(readlinkSync(join(host.root, 'etc/pve/local')));
   const file = join(host.root, 'etc/pve/storage.cfg');
-  const all = pathExists(file) ? parseStorages(readFileSync(file, 'utf8'), hostName) : [];
+  const all = pathExists(file) ? parseStorages(readConfigFile(file), hostName) : [];
   if (all.length === 0 && isLoaded) {
     const remedy = 'Run `pvesm add archipelago NAME`, once all Proxmox hosts have the package.';
     return [note(CHECK, 'Proxmox VE has no storage of the type archipelago.', 'Guests cannot use volumes.', remedy)];
@@ -105,7 +120,7 @@ async function checkStorages(host: Host, isLoaded: boolean): Promise<Finding[]> 
   const groups = await Promise.all([
     attempt('The status of the Proxmox VE storages', () => (isLoaded ? checkStatus(host, storages) : [])),
     attempt("The boot order of Proxmox VE's guests", () => checkOrder(host)),
-    attempt("The machine versions of Proxmox VE's guests", () => checkMachines(host, storages)),
+    attempt("The machine versions of Proxmox VE's guests", () => checkGuests(host, storages)),
     attempt("LVM's device filter", () => checkLvmFilter(host)),
   ]);
   return groups.flat();
@@ -169,28 +184,56 @@ async function checkOrder(host: Host): Promise<Finding[]> {
   return [warning(CHECK, `${WAIT_UNIT} is not ordered before ${early.join(' and ')}.`, EARLY_GUESTS, remedy)];
 }
 
-function checkMachines({ root }: Host, storages: readonly Storage[]): Finding[] {
-  const direct = storages.filter(({ usesDevices }) => !usesDevices);
-  if (direct.length === 0) return [];
-  // Version 8 lacks this module, and cannot pass the plugin's options at any machine version.
-  const canReconnect = pathExists(join(root, LIBRARY, 'QemuServer/Blockdev.pm'));
-  const directory = join(root, 'etc/pve/local/qemu-server');
+function checkGuests(host: Host, storages: readonly Storage[]): Finding[] {
+  const directory = join(host.root, 'etc/pve/local/qemu-server');
   const guests = readdirSync(directory)
     .filter((name) => /^\d+\.conf$/.test(name))
-    .map((name) => ({ id: Number.parseInt(name, 10), ...parseGuest(readFileSync(join(directory, name), 'utf8')) }))
-    .filter(({ machine }) => !canReconnect || (machine !== null && machine < RECONNECTING_MACHINE))
+    .map((name) => ({ id: Number.parseInt(name, 10), ...parseGuest(readConfigFile(join(directory, name))) }))
     .sort((a, b) => a.id - b.id);
-  return direct.flatMap(({ id }) => {
-    const affected = guests.filter((guest) => guest.storages.includes(id)).map((guest) => String(guest.id));
-    if (affected.length === 0) return [];
-    const devices = `\`pvesm set ${id} --archipelago-devices 1\``;
-    return warning(
-      CHECK,
-      `These VMs use the storage ${id} with a machine version below ${RECONNECTING_MACHINE}.0: ${shortList(affected)}.`,
-      'Their QEMU cannot reconnect to the node. A lost connection ends their I/O, and their disks cannot grow online.',
-      `${canReconnect ? 'Raise their machine version, or run' : 'Run'} ${devices}. Then stop and start them.`,
-    );
-  });
+  return storages.flatMap(({ id, usesDevices }) =>
+    usesDevices ? checkRunning(host, id, guests) : checkMachines(host, id, guests),
+  );
+}
+
+function checkMachines({ root }: Host, storage: string, guests: readonly LocalGuest[]): Finding[] {
+  // Version 8 lacks this module, and cannot pass the plugin's options at any machine version.
+  const canReconnect = pathExists(join(root, LIBRARY, 'QemuServer/Blockdev.pm'));
+  const affected = guests
+    .filter(({ storages }) => storages.includes(storage))
+    .filter(({ machine }) => !canReconnect || (machine !== null && machine < RECONNECTING_MACHINE));
+  const devices = `\`pvesm set ${storage} --archipelago-devices 1\``;
+  return warnOf(
+    affected,
+    `use the storage ${storage} with a machine version below ${RECONNECTING_MACHINE}.0`,
+    NO_RECONNECTION,
+    `${canReconnect ? 'Raise their machine version, or run' : 'Run'} ${devices}. Then stop and start them.`,
+  );
+}
+
+/** A guest keeps the data path with which it has started. */
+function checkRunning(host: Host, storage: string, guests: readonly LocalGuest[]): Finding[] {
+  const path = `nbd:unix:${LINK_DIRECTORY}/${storage}/`;
+  const affected = guests.filter(
+    ({ id, storages }) => storages.includes(storage) && commandLineOf(host, id).includes(path),
+  );
+  const predicate = `were started before the storage ${storage} used host devices`;
+  return warnOf(affected, predicate, NO_RECONNECTION, 'Migrate them, or stop and start them.');
+}
+
+function warnOf(guests: readonly LocalGuest[], predicate: string, reason: string, remedy: string): Finding[] {
+  if (guests.length === 0) return [];
+  return [warning(CHECK, `These VMs ${predicate}: ${shortList(guests.map(({ id }) => String(id)))}.`, reason, remedy)];
+}
+
+/** Returns an empty string for a VM that does not run. */
+function commandLineOf({ root }: Host, vmid: number): string {
+  try {
+    const pid = Number.parseInt(readFileSync(join(root, `run/qemu-server/${vmid}.pid`), 'utf8'), 10);
+    return readFileSync(join(root, `proc/${pid}/cmdline`), 'utf8');
+  } catch (cause) {
+    if (isSystemError(cause, 'ENOENT', 'ESRCH')) return '';
+    throw cause;
+  }
 }
 
 async function checkLvmFilter(host: Host): Promise<Finding[]> {
@@ -203,7 +246,7 @@ async function checkLvmFilter(host: Host): Promise<Finding[]> {
       CHECK,
       "This host's LVM scans the devices of mapped volumes.",
       'Proxmox finds the volume groups of guests, and its status waits for those devices while the node is down.',
-      'Add "r|/dev/nbd.*|" to global_filter in /etc/lvm/lvm.conf.',
+      'Add "r|/dev/nbd.*|" at the start of global_filter in /etc/lvm/lvm.conf.',
     ),
   ];
 }

@@ -24,16 +24,17 @@ export interface Guest {
 
 /** Returns the storages of our type. `hostName` is Proxmox's name for this host. */
 export function parseStorages(text: string, hostName: string): Storage[] {
-  const sections = text.replace(/^[ \t]*#.*\n?/gm, '').matchAll(/^archipelago:[ \t]*(\S+)[ \t]*((?:\n[ \t].*)*)/gm);
+  const lines = plainLines(text).replace(/^[ \t]*#.*\n?/gm, '');
+  const sections = lines.matchAll(/^archipelago:[ \t]*(\S+)[ \t]*((?:\n[ \t].*)*)/gm);
   return Array.from(sections, ([, id, body]) => {
     const options = settingsOf(body!, /^[ \t]+(\S+)(.*)$/gm);
     // A flag without a value is on.
-    const isOn = (key: string) => /^(1|on|yes|true|)$/i.test(options.get(key) ?? '0');
+    const isOn = (key: string, fallback: '0' | '1') => /^(1|on|yes|true|)$/i.test(options.get(key) ?? fallback);
     const isForHost = (options.get('nodes') ?? hostName).split(/[,;\s]+/).includes(hostName);
     return {
       id: id!,
-      isEnabled: isForHost && !isOn('disable'),
-      usesDevices: isOn('archipelago-devices'),
+      isEnabled: isForHost && !isOn('disable', '0'),
+      usesDevices: isOn('archipelago-devices', '1'),
       sockets: options.get('archipelago-socket') ?? DEFAULT_SOCKETS,
     };
   });
@@ -41,7 +42,7 @@ export function parseStorages(text: string, hostName: string): Storage[] {
 
 export function parseGuest(text: string): Guest {
   // Snapshots and pending changes follow in sections.
-  const settings = settingsOf(text.split(/^\[/m)[0]!, /^(\w+):(.*)$/gm);
+  const settings = settingsOf(plainLines(text).split(/^\[/m)[0]!, /^(\w+):(.*)$/gm);
   const storages = [...settings]
     .filter(([key, value]) => /^(ide|sata|scsi|virtio|efidisk)\d+$/.test(key) && !/\bmedia=cdrom\b/.test(value))
     .flatMap(([, value]) => /(?:^|,)(?:file=|volume=)?([\w.-]+):/.exec(value)?.[1] ?? []);
@@ -77,6 +78,8 @@ function machineOf(settings: ReadonlyMap<string, string>): number | null {
   // Proxmox gives Windows the version of its creation, or 5.1 if that is unknown.
   return Number(/\bcreation-qemu=(\d+)/.exec(settings.get('meta') ?? '')?.[1] ?? 5);
 }
+
+const plainLines = (text: string) => text.replace(/^\ufeff/, '').replaceAll('\r\n', '\n');
 
 function settingsOf(text: string, pattern: RegExp): Map<string, string> {
   return new Map(Array.from(text.matchAll(pattern), ([, key, value]) => [key!, value!.trim()]));

@@ -1,7 +1,9 @@
 /** The Proxmox plugin under failures, repeated calls, and a second Proxmox cluster. */
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect } from 'vitest';
+import { Machine } from '../../../chaos/process/qemu/machine.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
@@ -19,7 +21,9 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
   const cluster = shareCluster({ nodes: 1 });
   beforeAll(() => cluster().json('trash', 'retention', '1d'));
   let storages = 0;
-  const addStorage = (config: StorageConfig = {}) => new ProxmoxHost(cluster(), 'n1', `pve${++storages}`, config).add();
+  // Most of these tests do not depend on the data path, and each map of a device starts a program.
+  const addStorage = (config: StorageConfig = { 'archipelago-devices': 0 }) =>
+    new ProxmoxHost(cluster(), 'n1', `pve${++storages}`, config).add();
   const errorOf = async (host: ProxmoxHost, method: string, ...rest: unknown[]) =>
     (await host.try(method, ...rest)).error;
   const adopt = (host: ProxmoxHost, how: string) =>
@@ -27,10 +31,15 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
 
   daemonTest('describes itself to versions 8 and 9, and refuses invalid input', async () => {
     const host = await addStorage();
-    for (const version of [10, 11, 15, 16]) {
+    for (const version of [10, 11, 12, 17, 18]) {
       host.api = version;
-      expect(await host.call('api')).toBe(Math.min(version, 15));
+      expect(await host.call('api')).toBe(Math.min(version, 17));
     }
+    const properties = await host.call<Record<string, { title: string; default?: unknown }>>('properties');
+    expect(Object.values(properties).filter(({ title }) => !title)).toEqual([]);
+    // The web pages omit an option that has the default of its schema.
+    expect(properties['archipelago-devices']!.default).toBe(1);
+    expect(await host.call('plugindata')).toMatchObject({ meta: { 'display-name': 'Archipelago' } });
     const [total, available, used, active] = await host.call<number[]>('status');
     expect([total, available! > 0, active]).toEqual([available! + used!, true, 1]);
     expect(await host.call('get_identity')).toMatch(/^[0-9a-f]{32}$/);
@@ -76,7 +85,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
 
     // This one has a storage of its own, and a copy of the first one's configuration.
     const other = await new ProxmoxHost(cluster(), 'n1', storage, { 'archipelago-prefix': `${storage}-b` }).add();
-    const second = new ProxmoxHost(cluster(), 'n1', storage, {}, other.clusterDirectory);
+    const second = new ProxmoxHost(cluster(), 'n1', storage, first.config, other.clusterDirectory);
     const calls = [
       ['on_add_hook'],
       ['activate_storage'],
@@ -274,6 +283,99 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     },
   );
 
+  daemonTest('keeps a guest on its disk through a crash of the data process, by default', async () => {
+    const alone = await startCluster({ nodes: 1 });
+    const host = await new ProxmoxHost(alone, 'n1', 'pve').add();
+    const disk = await host.allocate(100, 1024);
+    const machine = await host.start(100, disk, 9);
+    await machine.io('write -P 1 0 4k');
+    await machine.io('flush');
+    await alone.killData('n1');
+    await machine.io('write -P 2 4k 4k');
+    await machine.io('flush');
+    expect(await errorOf(host, 'free_image', disk)).toContain('is in use');
+    await host.stop(machine, disk);
+    await host.io(disk, 'read -P 1 0 4k', 'read -P 2 4k 4k');
+  });
+
+  daemonTest('defers a removal that is interrupted at any step, and keeps what an operator keeps', async () => {
+    const host = await addStorage({});
+    const node = await interpose(host);
+    const nameOf = (disk: string) => `${host.storage}.${disk}`;
+    const isChange = (request: string) => !request.startsWith('GET');
+    const ids: Record<string, string> = {};
+    // The removal is refused, and the process is killed after the label or the rename.
+    for (const [vmid, changes] of [1, 2, 2, 2].entries()) {
+      const disk = await host.allocate(100 + vmid, 1024);
+      await host.call('volume_snapshot', disk, 's');
+      ids[disk] = `id:${(await cluster().info(nameOf(disk))).id}`;
+      node.requests.length = 0;
+      node.faultOf = (request) =>
+        request.startsWith('DELETE') || node.requests.slice(0, -1).filter(isChange).length > changes ? 'refuse' : null;
+      expect(await errorOf(host, 'free_image', disk)).toBeDefined();
+      node.faultOf = () => null;
+    }
+    const [labelled, pending, renamed, guarded] = Object.keys(ids) as [string, string, string, string];
+    expect(await host.list()).toEqual([labelled]);
+    await cluster().json('volume', 'rename', ids[renamed]!, nameOf(renamed));
+    await cluster().json('volume', 'protect', ids[guarded]!);
+
+    node.faultOf = (request) => (request.startsWith(`DELETE /v1/volumes/${ids[pending]}`) ? 'refuse' : null);
+    await eventually('the last step has failed', async () => {
+      await host.call('status');
+      return 'archipelago/removing' in (await cluster().info(ids[pending]!)).labels;
+    });
+    node.faultOf = () => null;
+    const trash = async () =>
+      (await trashOf(cluster(), host.storage)).map((name) => name.replace(/^removed-\d+\./, ''));
+    await eventually('the removal is complete', async () => {
+      await host.call('status');
+      return (await trash()).includes(pending);
+    });
+    await host.call('status');
+    expect((await trash()).sort()).toEqual([pending, `${pending}@s`]);
+    for (const disk of [labelled, renamed]) {
+      await host.io(disk, 'write 0 4k');
+      expect(Object.keys((await cluster().info(nameOf(disk))).labels)).toEqual(['proxmox/prefix', 'proxmox/vmid']);
+      await host.call('free_image', disk);
+    }
+    expect((await host.try('on_delete_hook')).stderr).toContain('its removals are pending');
+  });
+
+  daemonTest('frees the name of a removed disk whose device another program has open', async () => {
+    const host = await addStorage({});
+    const disk = await host.allocate(100, 1024);
+    await qemuIo(await host.activate(disk), 'write -P 1 0 4k');
+    const file = await open(await host.path(disk));
+    atTestEnd(() => file.close());
+    expect((await host.try('free_image', disk)).stderr).toContain('will be removed when it has none');
+    expect(await host.allocate(100, 1024)).toBe(disk);
+    await host.io(disk, 'read -P 0 0 4k');
+  });
+
+  daemonTest('keeps the next guest from a removed disk whose client has reserved its name', async () => {
+    const host = await addStorage();
+    const disk = await host.allocate(100, 1024);
+    const client = await Machine.start(
+      atTestEnd,
+      host.directory,
+      'other',
+      {
+        options: ['-drive', `file=${await host.activate(disk)},if=none,id=disk,format=raw`],
+      },
+      null,
+    );
+    await client.io('write -P 1 0 4k');
+    await host.call('free_image', disk);
+    expect(await errorOf(host, 'activate_volume', disk)).toContain('has no disk');
+    await host.io(await host.allocate(100, 1024), 'read -P 0 0 4k');
+    await client.quit();
+    await eventually('the disk is in the trash', async () => {
+      await host.call('status');
+      return (await trashOf(cluster(), host.storage)).length === 1;
+    });
+  });
+
   daemonTest('follows a volume that an operator has replaced or unmapped', async () => {
     const host = await addStorage({ 'archipelago-devices': 1 });
     const [disk, other] = [await host.allocate(100, 1024), await host.allocate(101, 1024)];
@@ -319,9 +421,31 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     expect([attempts(), await volumesOf(cluster(), host.storage)]).toEqual([2, [disk, `${disk}@s`]]);
   });
 
-  longOnly(daemonTest)('recovers a guest after its host has failed, and is inactive without a quorum', async () => {
+  longOnly(daemonTest)('removes a disk while the host of its device is frozen', async () => {
     const three = await startCluster();
     const first = await new ProxmoxHost(three, 'n1', 'pve').add();
+    const second = first.peer(three, 'n2');
+    await three.json('cluster', 'transfer-leader', 'n2');
+    const disk = await first.allocate(100, 1024);
+    await qemuIo(await first.activate(disk), 'write -P 1 0 4k');
+    three.signal('n1', 'SIGSTOP');
+    try {
+      await second.call('free_image', disk);
+      expect(await second.list()).toEqual([]);
+      await second.io(await second.allocate(100, 1024), 'read -P 0 0 4k');
+    } finally {
+      three.signal('n1', 'SIGCONT');
+    }
+    await eventually('the old disk is gone', async () => {
+      first.ageLocks();
+      for (const host of [first, second]) await host.call('status');
+      return (await volumesOf(three, 'pve')).join() === disk;
+    });
+  });
+
+  longOnly(daemonTest)('recovers a guest after its host has failed, and is inactive without a quorum', async () => {
+    const three = await startCluster();
+    const first = await new ProxmoxHost(three, 'n1', 'pve', { 'archipelago-devices': 0 }).add();
     const second = first.peer(three, 'n2');
     const disk = await first.allocate(100, 1024);
     await first.call('volume_snapshot', disk, 's');

@@ -2,6 +2,7 @@
 import { readFileSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
 import { beforeAll, describe, expect } from 'vitest';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import { bootSector, problemsOfDisk, problemsOfReports } from '../../../chaos/process/qemu/guest.ts';
@@ -50,7 +51,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
   });
 
   daemonTest('unmaps the devices that a migrated guest has left behind, and no others', async () => {
-    const first = await new ProxmoxHost(cluster(), 'n1', 'left', { 'archipelago-devices': 1 }).add();
+    const first = await new ProxmoxHost(cluster(), 'n1', 'left').add();
     const second = first.peer(cluster(), 'n2');
     const [left, local, arriving, used] = ['vm-100-a', 'vm-101-a', 'vm-102-a', 'vm-103-a'] as const;
     for (const [index, disk] of [left, local, arriving, used].entries())
@@ -63,7 +64,6 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     void runBeside(process.execPath, ['-e', 'setInterval(() => {}, 1e6)', state]);
     await second.call('volume_snapshot', left, 's');
     await expect(second.rollBack(left, 's')).rejects.toThrow(/is_possible: .* is in use at the node n1/);
-    await expect(second.call('free_image', left)).rejects.toThrow('is in use at the node n1');
 
     const lockOf = (disk: string) => join(first.directory, 'links/left', `lock.${disk}`);
     const age = (...disks: string[]) => disks.map((disk) => utimesSync(lockOf(disk), 1, 1));
@@ -87,6 +87,94 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     expect(first.links()).toContain(awaited);
     await second.rollBack(left, 's');
     await second.call('free_image', left);
+  });
+
+  daemonTest('takes a removed disk from its guest at once, and deletes it after its last client', async () => {
+    const first = await new ProxmoxHost(cluster(), 'n1', 'gone').add();
+    const second = first.peer(cluster(), 'n2');
+    const [disk, cloudInit] = [await first.allocate(100, 1024), await first.allocate(100, 4, 'vm-100-cloudinit')];
+    await qemuIo(await first.activate(disk), 'write -P 1 0 4k');
+    for (const name of ['idle', 'mapped']) await first.call('volume_snapshot', disk, name);
+    const clone = await first.call('clone_image', disk, 101, 'idle');
+    await Promise.all([first.activate(disk, 'mapped'), first.activate(cloudInit)]);
+    const { id } = await cluster().info(`gone.${disk}`);
+    const file = await open(await first.path(disk));
+    atTestEnd(() => file.close());
+
+    // `pvesm free` on a host that cannot see whether the guest runs, and then `qm destroy`.
+    second.guests = { 100: { node: 'there' } };
+    await expect(second.call('free_image', disk)).rejects.toThrow('is in use at the node n1');
+    second.guests = { 100: { node: 'here' } };
+    for (const each of [disk, cloudInit]) await second.call('free_image', each);
+    expect(await second.list()).toEqual([clone]);
+    expect((await cluster().info(`gone.removed-${id}.${disk}`)).labels).toEqual({ 'proxmox/removed': 'trash' });
+
+    // The next guest with this id is on the host of the old devices, of which one is still open.
+    first.guests = { 100: { node: 'here' } };
+    second.guests = { 100: { node: 'there' } };
+    expect(await first.allocate(100, 1024)).toBe(disk);
+    const remains = (...names: string[]) =>
+      eventually(`only ${names} remain`, async () => {
+        // A busy machine can exceed the time of an unmap.
+        first.ageLocks();
+        for (const host of [first, second]) await host.call('status');
+        return isDeepStrictEqual(await volumesOf(cluster(), 'gone'), names);
+      });
+    await remains(`removed-${id}.${disk}`, disk, clone);
+    await qemuIo(await first.activate(disk), 'read -P 0 0 4k');
+    expect((await file.read(Buffer.alloc(1), 0, 1, 0)).buffer[0]).toBe(1);
+
+    await file.close();
+    await eventually('the disk is in the trash', async () => {
+      first.ageLocks();
+      for (const host of [first, second]) await host.call('status');
+      return (await trashOf(cluster(), 'gone')).includes(`removed-${id}.${disk}`);
+    });
+    expect((await trashOf(cluster(), 'gone')).map((name) => name.replace(/^removed-\d+\./, '')).sort()).toEqual([
+      disk,
+      `${disk}@idle`,
+      `${disk}@mapped`,
+    ]);
+    expect((await first.mapped()).map(({ name }) => name)).toEqual([`gone.${disk}`]);
+
+    await cluster().json('trash', 'restore', `gone.removed-${id}.${disk}`);
+    await second.call('status');
+    await cluster().json('volume', 'rename', `gone.removed-${id}.${disk}`, 'gone.vm-102-disk-0');
+    for (const each of ['vm-102-disk-0', clone]) await second.io(each, 'read -P 1 0 4k');
+  });
+
+  daemonTest('serves the guests that have started before host devices became the default', async () => {
+    const first = await new ProxmoxHost(cluster(), 'n1', 'upgraded', { 'archipelago-devices': 0 }).add();
+    const second = first.peer(cluster(), 'n2');
+    const [disk, other] = [await first.allocate(100, 64 * 1024), await first.allocate(101, 1024)];
+    const image = join(first.directory, 'image');
+    writeFileSync(image, bootSector());
+    await run('qemu-img', ['convert', '-n', '-f', 'raw', '-O', 'raw', image, await first.activate(disk)]);
+    const guest = await TravellingGuest.boot(atTestEnd, first.directory, 'vm', await first.diskOptions(100, disk, 9));
+    const machine = await first.start(101, other);
+    delete first.config['archipelago-devices'];
+
+    expect(await first.resize(101, machine, other, 2 * MIB)).toBe(2 * MIB);
+    await machine.io('write -P 1 1M 4k');
+    await first.stop(machine, other);
+    await first.activate(disk);
+    expect((await first.try('volume_resize', disk, 65 * MIB, first.pidOf(100))).error).toContain('Stop or migrate');
+    await first.call('volume_snapshot', disk, 's');
+
+    // The second host still has the previous default.
+    for (const [source, target] of [
+      [first, second],
+      [second, first],
+    ] as const) {
+      await guest.migrate(await target.diskOptions(100, disk, 9), 200, () => source.call('deactivate_volume', disk));
+      expect(await source.mapped()).toEqual([]);
+    }
+    await first.call('volume_resize', disk, 65 * MIB, first.pidOf(100));
+    await guest.end();
+    await run('qemu-img', ['convert', '-f', 'raw', await first.path(disk), image]);
+    expect(problemsOfReports(guest.reports())).toEqual([]);
+    expect(problemsOfDisk(readFileSync(image), guest.reports().length)).toEqual([]);
+    await first.io(other, 'read -P 1 1M 4k');
   });
 
   describe.each([

@@ -9,6 +9,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { Clock } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { checkProxmox } from '../../../src/setup/doctor/proxmox-checks.ts';
+import { WINDOWS_ENCODINGS } from '../../support/windows-text.ts';
 
 const LIBRARY = 'usr/share/perl5/PVE';
 const PLUGIN = `${LIBRARY}/Storage/Custom/ArchipelagoPlugin.pm`;
@@ -16,6 +17,7 @@ const PACKAGED = 'usr/share/archipelago/proxmox/PVE/Storage/Custom/ArchipelagoPl
 const STORAGES = 'etc/pve/storage.cfg';
 const GUESTS = 'etc/pve/nodes/pve1/qemu-server';
 const NODE = 'srv/archipelago-data/n1';
+const WITHOUT_DEVICES = 'archipelago: tank\n\tarchipelago-devices 0\n';
 const DISK = 'scsi0: tank:vm-100-disk-0,size=8G';
 
 let root: string;
@@ -165,11 +167,14 @@ it.each([
   [false, 'machine: pc-q35-8.1\nide2: tank:vm-100-cloudinit,media=cdrom'],
 ])('warns of an old machine version (%s) in %j', async (isOld, config) => {
   write(`${GUESTS}/100.conf`, `${config}\n`);
+  expect(await check()).toEqual([]);
+  write(STORAGES, WITHOUT_DEVICES);
   expect(await check()).toEqual(isOld ? [found('warning', 'below 10.0: 100.', '', 'Raise')] : []);
 });
 
 it('warns of every VM on version 8, unless the storage uses host devices', async () => {
   remove(`${LIBRARY}/QemuServer`);
+  write(STORAGES, WITHOUT_DEVICES);
   write(`${GUESTS}/1000.conf`, DISK);
   write(`${GUESTS}/200.conf`, DISK);
   expect(await check()).toEqual([
@@ -177,6 +182,25 @@ it('warns of every VM on version 8, unless the storage uses host devices', async
   ]);
   write(STORAGES, 'archipelago: tank\n\tarchipelago-devices 1\n');
   expect(await check()).toEqual([]);
+});
+
+it('warns of the VMs that still run without host devices', async () => {
+  const files = { 100: 'nbd:unix:/run/archipelago-proxmox/tank/nbd.sock', 101: '/run/archipelago-proxmox/tank/vm-1-a' };
+  for (const [vmid, file] of Object.entries(files)) {
+    write(`${GUESTS}/${vmid}.conf`, DISK);
+    write(`run/qemu-server/${vmid}.pid`, `7${vmid}\n`);
+    write(`proc/7${vmid}/cmdline`, `kvm\0-drive\0file=${file}\0`);
+  }
+  expect(await check()).toEqual([found('warning', 'used host devices: 100.', 'cannot reconnect', 'Migrate')]);
+  remove('proc/7100');
+  expect(await check()).toEqual([]);
+});
+
+it.each(WINDOWS_ENCODINGS)('reads files with %s like any other', async (_, encode) => {
+  const storages = `${WITHOUT_DEVICES}\n# comment\narchipelago: off\n# comment\n\tcontent images\n\tdisable\n`;
+  writeFileSync(join(root, STORAGES), encode(storages));
+  writeFileSync(join(root, GUESTS, '100.conf'), encode(`machine: pc-q35-8.1\n${DISK}\n`));
+  expect(await check()).toEqual([found('warning', 'below 10.0: 100.')]);
 });
 
 it.each([

@@ -9,23 +9,26 @@ use parent 'PVE::Storage::Plugin';
 
 use List::Util qw(min);
 use PVE::Storage::Custom::Archipelago::Devices qw(map_device mapped_snapshots unmap_abandoned unmap_device);
-use PVE::Storage::Custom::Archipelago::Disks qw(clone_disk create_disk free_names move_disk remove_disk update_labels);
+use PVE::Storage::Custom::Archipelago::Disks qw(
+    clone_disk create_disk free_names move_disk remove_disk unmap_disk update_labels
+);
 use PVE::Storage::Custom::Archipelago::Growth qw(grow_disk);
 use PVE::Storage::Custom::Archipelago::Links qw(link_socket path_of socket_of);
 use PVE::Storage::Custom::Archipelago::Node ();
 use PVE::Storage::Custom::Archipelago::Prefix qw(claim_prefix release_prefix verify_prefix);
+use PVE::Storage::Custom::Archipelago::Removals qw(complete_removals pending_removals remove_or_defer_snapshot);
 use PVE::Storage::Custom::Archipelago::Snapshots qw(
     checked_snapname find_snapshot get_named_snapshot get_snapshot remove_snapshot roll_back take_snapshot
 );
 use PVE::Storage::Custom::Archipelago::Storage qw(parse_disk_name prefix_of);
 use Time::Local qw(timegm_modern);
 
-my $NEWEST_API = 15;
+my $NEWEST_API = 17;
 
 # The time for a whole call. Other tasks wait 10 s for the cluster lock, and Proxmox polls its storages in turn.
-my %SECONDS = (status => 3, locked => 10, other => 90);
+my %SECONDS = (status => 3, locked => 10, removal => 30, other => 90);
 # A removal leaves its remaining snapshots to a task when less than this is left of its time.
-my $HANDOVER_SECONDS = 8;
+my $HANDOVER_SECONDS = 28;
 
 my %FEATURES = (
     snapshot => { current => 1, snap => 1 },
@@ -51,31 +54,40 @@ sub type {
 }
 
 sub plugindata {
+    my @advanced = qw(archipelago-devices archipelago-socket archipelago-adopt bwlimit);
     return {
         content => [{ images => 1, rootdir => 1 }, { images => 1 }],
         format => [{ raw => 1 }, 'raw'],
         'sensitive-properties' => {},
+        # From storage API 17, the web pages build their dialog from these keys and the titles of the properties.
+        meta => { 'display-name' => 'Archipelago' },
+        'advanced-properties' => { map { $_ => 1 } @advanced },
     };
 }
 
 sub properties {
     return {
         'archipelago-prefix' => {
+            title => 'Volume Prefix',
             description => 'The start of the names of the volumes. Default: the storage id.',
             type => 'string',
         },
         'archipelago-devices' => {
-            description => "Attach the disks of VMs as host devices, and not through QEMU's NBD client.",
+            title => 'Host Devices',
+            description => 'Attach the disks of VMs as host devices. Without them, a VM with a machine version below'
+                . ' 10.0 loses its disks if the data process of the node crashes.',
             type => 'boolean',
-            default => 0,
+            default => 1,
         },
         'archipelago-socket' => {
+            title => 'Admin Socket',
             description => "The admin socket of each host's node. A * matches the node's name.",
             type => 'string',
             pattern => '/[A-Za-z0-9._/*-]+',
             default => $PVE::Storage::Custom::Archipelago::Node::DEFAULT_SOCKETS,
         },
         'archipelago-adopt' => {
+            title => 'Adopt Prefix',
             description => 'Take over the prefix and its disks once; with force, even while guests use them.',
             type => 'string',
             enum => ['yes', 'force'],
@@ -134,7 +146,7 @@ sub status {
         warn $@;
         return (0, 0, 0, 0);
     }
-    eval { unmap_abandoned(unverified_storage($storeid, $scfg, 'status')); 1 } or warn $@;
+    eval { clean_up($storeid, $scfg); 1 } or warn $@;
     return ($store->{usedBytes} + $store->{availableBytes}, $store->@{qw(availableBytes usedBytes)}, 1);
 }
 
@@ -174,7 +186,7 @@ sub path {
     my ($class, $scfg, $volname, $storeid, $snapname) = @_;
     my $name = name_of($volname, $snapname);
     my $path =
-        $scfg->{'archipelago-devices'}
+        uses_devices($scfg)
         ? path_of($storeid, $name)
         : 'nbd:unix:' . socket_of($storeid) . ':exportname=' . prefix_of($storeid, $scfg) . ".$name";
     return wantarray ? ($path, ($class->parse_volname($volname))[2], 'images') : $path;
@@ -184,7 +196,7 @@ sub qemu_blockdev_options {
     my ($class, $scfg, $storeid, $volname, $machine_version, $options) = @_;
     my $snapname = $options->{'snapshot-name'};
     return { driver => 'host_device', filename => path_of($storeid, name_of($volname, $snapname)) }
-        if $scfg->{'archipelago-devices'};
+        if uses_devices($scfg);
     my $volume = volume_of(storage($storeid, $scfg, 'other'), $volname, $snapname);
     my ($export) = $volume->{guestExport} =~ m{\A([\w/:]+)\z};
     my ($delay) = $volume->{reconnectSeconds} =~ /\A([0-9]+)\z/;
@@ -244,15 +256,18 @@ sub rename_volume {
 # Proxmox runs a returned function as a task, after it has released its lock.
 sub free_image {
     my ($class, $storeid, $scfg, $volname) = @_;
-    my $storage = storage($storeid, $scfg, 'locked');
-    unmap_disk($storage, name_of($volname));
-    my @snapshots = remove_disk($storage, name_of($volname));
+    my $storage = storage($storeid, $scfg, 'removal');
+    my $name = name_of($volname);
+    my @snapshots = remove_disk($storage, $name);
     my @remaining = grep {
-        $storage->node->seconds_left < $HANDOVER_SECONDS || !eval { remove_snapshot($storage, $_); 1 }
+        $storage->node->seconds_left < $HANDOVER_SECONDS
+            || !eval { remove_snapshot($storage->within($SECONDS{locked}), $_); 1 }
     } @snapshots;
     return if !@remaining;
     return sub {
-        my @failures = map { eval { remove_snapshot(storage($storeid, $scfg, 'other'), $_); 1 } ? () : $@ } @remaining;
+        my @failures = map {
+            eval { remove_or_defer_snapshot(storage($storeid, $scfg, 'other'), $name, $_); 1 } ? () : $@
+        } @remaining;
         die "disk '$volname' was removed, but some of its snapshots remain:\n", @failures if @failures;
     };
 }
@@ -316,7 +331,7 @@ sub activate_volume {
     my $storage = storage($storeid, $scfg, 'other');
     my $volume = volume_of($storage, $volname, $snapname);
     update_labels($storage, $volume) if !$snapname;
-    map_device($storage, $volume) if $scfg->{'archipelago-devices'};
+    map_device($storage, $volume) if uses_devices($scfg);
     return 1;
 }
 
@@ -414,9 +429,18 @@ sub volume_of {
     return $snapname ? get_named_snapshot($storage, $volume, checked_snapname($snapname)) : $volume;
 }
 
-sub unmap_disk {
-    my ($storage, $name) = @_;
-    unmap_device($storage, $_) for $name, mapped_snapshots($storage, $name);
+# Only a host device reconnects under every version of Proxmox, and `path` cannot depend on the guest's machine version.
+sub uses_devices {
+    my ($scfg) = @_;
+    return $scfg->{'archipelago-devices'} // 1;
+}
+
+# The caller has verified the prefix. Each step has its own time, so that a slow unmap delays no removal.
+sub clean_up {
+    my ($storeid, $scfg) = @_;
+    my @pending = pending_removals(unverified_storage($storeid, $scfg, 'status'));
+    unmap_abandoned(unverified_storage($storeid, $scfg, 'status'), @pending);
+    complete_removals(unverified_storage($storeid, $scfg, 'status'), @pending);
     return;
 }
 

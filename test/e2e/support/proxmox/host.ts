@@ -2,7 +2,7 @@
  * A Proxmox host. Debian has no Proxmox, so this replays the calls that its commands make to a storage plugin, in the
  * order of qemu-server 9.2 and pve-container 6.1. The plugin, the node, the devices and QEMU are real.
  */
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, utimesSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type DiskOptions, Machine } from '../../../../chaos/process/qemu/machine.ts';
 import { ADMIN_PATH, qemuIo, temporaryDirectory } from '../clients.ts';
@@ -41,7 +41,7 @@ export class ProxmoxHost {
   readonly storage: string;
   readonly config: StorageConfig;
   readonly clusterDirectory: string;
-  api = 15;
+  api = 17;
   /** The host of each guest. This one is `here`. */
   guests: Record<number, { node: string }> | null = null;
 
@@ -188,6 +188,12 @@ export class ProxmoxHost {
 
   links(): string[] {
     return readdirSync(join(this.directory, 'links', this.storage)).filter((name) => !/^(nbd|lock)\./.test(name));
+  }
+
+  /** Lets the time pass for which the status spares a device. */
+  ageLocks(): void {
+    const directory = join(this.directory, 'links', this.storage);
+    for (const name of readdirSync(directory)) if (name.startsWith('lock.')) utimesSync(join(directory, name), 1, 1);
   }
 
   cli(...args: string[]): Promise<string> {

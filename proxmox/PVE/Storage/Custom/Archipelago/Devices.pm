@@ -18,10 +18,10 @@ use File::Path qw(make_path);
 use List::Util qw(any);
 use PVE::Cluster ();
 use PVE::INotify ();
+use PVE::Storage::Custom::Archipelago::Guests qw(command_lines mentions);
 use PVE::Storage::Custom::Archipelago::Links qw(path_of set_link);
-use PVE::Storage::Custom::Archipelago::Storage qw(parse_disk_name);
 
-our @EXPORT_OK = qw(await_size command_line_of is_mapped map_device mapped_snapshots unmap_abandoned unmap_device);
+our @EXPORT_OK = qw(await_size is_mapped map_device mapped_snapshots release_path unmap_abandoned unmap_device);
 
 # How long after a disk's activation Proxmox may take to start the program that uses it.
 my $OPEN_SECONDS = 60;
@@ -62,23 +62,56 @@ sub unmap_device {
     return;
 }
 
-# Unmaps the unused devices of guests that are on another host, or gone. Proxmox leaves a disk active after a full
-# clone, an import or a resize, and does not deactivate it when the stopped guest migrates. Its device would prevent a
-# rollback and a removal on the new host.
+# Unmaps the unused devices of guests that are on another host, or gone, and those of the volumes in `@removed`. Proxmox
+# leaves a disk active after a full clone, an import or a resize, and does not deactivate it when the stopped guest
+# migrates. Its device would prevent a rollback and a removal on the new host.
 sub unmap_abandoned {
-    my ($storage) = @_;
+    my ($storage, @removed) = @_;
     my @names = mapped_names($storage) or return;
-    my $guests = PVE::Cluster::get_vmlist()->{ids} // return;
+    my %is_removed_id = map { ("id:$_->{id}" => 1) } @removed;
+    my $is_removed_name = sub { return $_[0] =~ /-removed:/ || $is_removed_id{ mapped_id($storage, $_[0]) // '' } };
+    my $guests = PVE::Cluster::get_vmlist()->{ids};
     for my $name (@names) {
-        my $guest = $guests->{ (parse_disk_name($name =~ s/\@.*//r))[1] };
-        next if $guest && $guest->{node} eq PVE::INotify::nodename();
+        my $guest = $guests && $guests->{ vmid_of($name) };
+        my $is_abandoned = $guests && !($guest && $guest->{node} eq PVE::INotify::nodename());
+        next if !$is_abandoned && !$is_removed_name->($name);
         last if $storage->node->seconds_left < 1;
         my $lock = try_lock($storage, $name) // next;
-        next if time() - (stat $lock)[9] < $OPEN_SECONDS || is_named_by_process($storage, $name);
+        # The next guest with this id may have activated its own disk before the lock was taken.
+        my $is_removed = $is_removed_name->($name);
+        my $idle_seconds = time() - (stat $lock)[9];
+        next if $idle_seconds < ($is_removed ? 0 : $OPEN_SECONDS);
+        next if !$is_removed && is_named_by_process($storage, $name);
+        next if eval { unmap_locked($storage, $name); 1 };
         my $retry_time = time() + $RETRY_SECONDS - $OPEN_SECONDS;
-        eval { unmap_locked($storage, $name); 1 } or utime $retry_time, $retry_time, $lock;
+        utime $retry_time, $retry_time, $lock;
+        release_locked($storage, $name) if $is_removed;
     }
     return;
+}
+
+# Gives the device of a removed disk another link, so that the next disk with its name can be mapped. No disk has a
+# colon in its name.
+sub release_path {
+    my ($storage, $name) = @_;
+    return if !is_mapped($storage, $name);
+    my $lock = lock_disk($storage, $name);
+    release_locked($storage, $name);
+    return;
+}
+
+sub release_locked {
+    my ($storage, $name) = @_;
+    my $id = mapped_id($storage, $name) // return;
+    my $new_name = sprintf 'vm-%d-removed:%s', vmid_of($name), $id =~ s/\Aid://r;
+    my ($path, $new_path) = map { path_of($storage->{id}, $_) } $name, $new_name;
+    rename $path, $new_path or die "cannot rename $path: $!\n";
+    return;
+}
+
+sub vmid_of {
+    my ($name) = @_;
+    return ($name =~ /-([0-9]+)-/)[0];
 }
 
 # The device follows its volume in the background, and Proxmox grows the file system or the guest's disk at once.
@@ -103,17 +136,7 @@ sub device_size {
 sub is_named_by_process {
     my ($storage, $name) = @_;
     my $path = path_of($storage->{id}, $name);
-    opendir my $processes, '/proc' or die "cannot read /proc: $!\n";
-    return any { command_line_of($_) =~ /\Q$path\E(?![\w.+=\@-])/ } grep { /\A[0-9]+\z/ } readdir $processes;
-}
-
-# Returns the arguments of a process, each ended by a null byte. A process that has exited has none.
-sub command_line_of {
-    my ($pid) = @_;
-    open my $file, '<', "/proc/$pid/cmdline" or return -e "/proc/$pid" ? die "cannot read /proc: $!\n" : '';
-    my $command_line = join '', <$file>;
-    close $file;
-    return $command_line;
+    return any { mentions($_, $path) } command_lines();
 }
 
 sub unmap_locked {

@@ -9,14 +9,19 @@ use v5.36;
 use Exporter qw(import);
 use List::Util qw(any first);
 use POSIX qw(ceil);
+use PVE::Storage::Custom::Archipelago::Devices qw(mapped_snapshots release_path unmap_device);
+use PVE::Storage::Custom::Archipelago::Guests qw(may_serve_guest);
+use PVE::Storage::Custom::Archipelago::Removals qw(defer_removal removal_labels);
 use PVE::Storage::Custom::Archipelago::Snapshots qw(follow_rename get_snapshot orphaned_snapshots snapshots_of);
 use PVE::Storage::Custom::Archipelago::Storage qw(is_temporary_disk);
 
-our @EXPORT_OK = qw(clone_disk create_disk free_names move_disk remove_disk update_labels);
+our @EXPORT_OK = qw(clone_disk create_disk free_names move_disk remove_disk unmap_disk update_labels);
 
 my $SECTOR_BYTES = 512;
 # Names that no list shows may be taken too: by an unfinished import, or by a client of a renamed volume.
 my $NAME_ATTEMPTS = 8;
+# The time for each of the unmap and the removal of a disk, after which the removal is deferred.
+my $REMOVAL_STEP_SECONDS = 8;
 
 # Returns the name of a new disk, which reads as zeros. Sizes are exact, because QEMU mirrors only between equal disks.
 sub create_disk {
@@ -55,20 +60,40 @@ sub move_disk {
     return $new_name;
 }
 
-# Removes a disk, and returns the snapshots that the caller must remove. A refusal thus leaves them intact.
+# Removes a disk, and returns the snapshots that the caller must remove. A refusal thus leaves them intact. Only a disk
+# that is protected or may serve a guest is refused: any other obstacle defers the removal.
 sub remove_disk {
     my ($storage, $name) = @_;
     my $volume = $storage->find($name);
     my @snapshots = $volume ? snapshots_of($storage, $volume) : orphaned_snapshots($storage, $name);
-    $storage->remove($volume, is_temporary_disk($name)) if $volume;
+    my $is_removed = eval {
+        unmap_disk($storage->within($REMOVAL_STEP_SECONDS), $name);
+        $storage->within($REMOVAL_STEP_SECONDS)->remove($volume, is_temporary_disk($name)) if $volume;
+        1;
+    };
+    if (!$is_removed) {
+        my $obstacle = $@;
+        if (my $current = $volume && $storage->find_fields($volume, ['protected'])) {
+            die $obstacle if $current->{protected} || may_serve_guest($storage, $volume);
+            defer_removal($storage, $volume, $name, is_temporary_disk($name));
+        }
+        release_path($storage, $_) for $name, mapped_snapshots($storage, $name);
+    }
     warn "keeping the protected snapshot '$_->{name}'\n" for grep { $_->{protected} } @snapshots;
     return grep { !$_->{protected} } @snapshots;
 }
 
-# Gives an imported or restored volume the labels by which schedules select it, and ends the record of a rename.
+sub unmap_disk {
+    my ($storage, $name) = @_;
+    unmap_device($storage, $_) for $name, mapped_snapshots($storage, $name);
+    return;
+}
+
+# Gives an imported or restored volume the labels by which schedules select it. Ends a rename or a removal.
 sub update_labels {
     my ($storage, $volume) = @_;
-    my $labels = { $storage->labels_of($volume->{disk})->%*, 'proxmox/renamed-from' => undef };
+    my %ended = map { $_ => undef } 'proxmox/renamed-from', removal_labels();
+    my $labels = { $storage->labels_of($volume->{disk})->%*, %ended };
     return if !any { ($labels->{$_} // '') ne ($volume->{labels}{$_} // '') } keys %$labels;
     $storage->change($volume, 'labels', $labels, tolerate => ['invalid-argument'])
         // warn "cannot label disk '$volume->{disk}', so schedules may omit it: it has too many labels\n";

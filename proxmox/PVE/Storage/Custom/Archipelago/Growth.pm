@@ -11,7 +11,8 @@ use v5.36;
 
 use Exporter qw(import);
 use List::Util qw(any);
-use PVE::Storage::Custom::Archipelago::Devices qw(await_size command_line_of is_mapped);
+use PVE::Storage::Custom::Archipelago::Devices qw(await_size is_mapped);
+use PVE::Storage::Custom::Archipelago::Guests qw(command_line_of has_export monitor vmid_in);
 
 our @EXPORT_OK = qw(grow_disk);
 
@@ -37,26 +38,16 @@ sub grow_disk {
 sub reconnecting_nodes {
     my ($storage, $volume, $vmid) = @_;
     my @nodes = grep { $_->{drv} eq 'nbd' } monitor($vmid, 'query-named-block-nodes')->@*;
-    # QEMU describes a node by a URI, or else in JSON.
-    my $has_export = sub { my ($node, $export) = @_; return scalar($node->{file} =~ m{(?:///|")\Q$export\E[?"]}) };
-    die "cannot grow disk '$volume->{disk}' while VM $vmid runs, because its machine version is below 10.0. Stop the "
-        . "VM first. To avoid that, raise its machine version, or use a storage with archipelago-devices\n"
-        if any { $has_export->($_, $storage->volume_name($volume->{disk})) } @nodes;
-    return map { $_->{'node-name'} } grep { $has_export->($_, $volume->{guestExport}) } @nodes;
+    die "cannot grow disk '$volume->{disk}' while VM $vmid runs, because its machine version is below 10.0 and it "
+        . "uses no host device. Stop or migrate the VM first, and do not set archipelago-devices to 0\n"
+        if any { has_export($_, $storage->volume_name($volume->{disk})) } @nodes;
+    return map { $_->{'node-name'} } grep { has_export($_, $volume->{guestExport}) } @nodes;
 }
 
 # Proxmox passes the process id of QEMU. The guest need not be the one in the disk's name.
 sub guest_id {
     my ($volume, $pid) = @_;
-    return (command_line_of($pid) =~ m{\0-pidfile\0[^\0]*/qemu-server/([0-9]+)\.pid\0})[0]
-        // ($volume->{disk} =~ /-([0-9]+)-/)[0];
-}
-
-sub monitor {
-    my ($vmid, $command, %arguments) = @_;
-    # That module loads the storage library, and so this plugin.
-    require PVE::QemuServer::Monitor;
-    return PVE::QemuServer::Monitor::mon_cmd($vmid, $command, %arguments, timeout => 60);
+    return vmid_in(command_line_of($pid)) // ($volume->{disk} =~ /-([0-9]+)-/)[0];
 }
 
 1;

@@ -13,6 +13,7 @@ use v5.36;
 
 use Exporter qw(import);
 use Fcntl qw(O_CREAT O_EXCL O_WRONLY);
+use PVE::Storage::Custom::Archipelago::Removals qw(pending_removals);
 use Sys::Hostname qw(hostname);
 
 our @EXPORT_OK = qw(claim_prefix release_prefix verify_prefix);
@@ -56,11 +57,14 @@ sub claim_prefix {
     return;
 }
 
-# Frees the prefix, unless it has disks or another owner.
+# Frees the prefix, unless it has disks, pending removals or another owner.
 sub release_prefix {
     my ($storage) = @_;
     my $marker = find_marker($storage);
     return if !$marker || !is_owner($storage, $marker) || $storage->disks(undef);
+    if (my @names = map { "'$_->{name}'" } pending_removals($storage)) {
+        die "its removals are pending. Add the storage again, or run `archipelago volume rm` for @names\n";
+    }
     $storage->change($marker, 'unprotect', undef);
     $storage->remove($marker, 1);
     return;

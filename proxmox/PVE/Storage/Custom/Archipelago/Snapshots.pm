@@ -14,8 +14,8 @@ use List::Util qw(first);
 use PVE::Storage::Custom::Archipelago::Storage qw(untainted_id);
 
 our @EXPORT_OK = qw(
-    checked_snapname find_snapshot follow_rename get_named_snapshot get_snapshot orphaned_snapshots remove_snapshot
-    roll_back snapshots_of take_snapshot
+    checked_snapname find_snapshot follow_rename get_named_snapshot get_snapshot is_temporary orphaned_snapshots
+    remove_snapshot roll_back snapshots_of take_snapshot
 );
 
 # How long a rollback waits for the node to notice the end of the guest that Proxmox has just killed.

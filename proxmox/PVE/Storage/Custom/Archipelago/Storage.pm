@@ -86,8 +86,15 @@ sub get {
 # Returns these fields of a volume. Only `clients` and `allocatedBytes` may have to wait for other nodes.
 sub fields_of {
     my ($self, $volume, @fields) = @_;
-    my $rows = $self->{node}->request('GET /v1/volumes', query => [ids => $volume->{id}, fields => join ',', @fields]);
-    return $rows->[0] // die "disk '$volume->{disk}' of storage '$self->{id}' was just removed\n";
+    return $self->find_fields($volume, \@fields)
+        // die "disk '$volume->{disk}' of storage '$self->{id}' was just removed\n";
+}
+
+# Like `fields_of`, but returns undef if the volume is gone. The options are those of a request.
+sub find_fields {
+    my ($self, $volume, $fields, %options) = @_;
+    my @query = (ids => $volume->{id}, fields => join ',', @$fields);
+    return ($self->{node}->request('GET /v1/volumes', query => \@query, %options) // [])->[0];
 }
 
 # Sends a command to a volume. The options are those of a request.
@@ -96,12 +103,12 @@ sub change {
     return $self->{node}->request("POST /v1/volumes/id:$volume->{id}/$command", body => $body, %options);
 }
 
-# Moves a volume or snapshot to the trash, unless it is temporary.
+# Moves a volume or snapshot to the trash, unless it is temporary. The options are those of a request.
 sub remove {
-    my ($self, $volume, $is_temporary) = @_;
+    my ($self, $volume, $is_temporary, %options) = @_;
     my @query = (ifExists => 'true', $is_temporary ? (permanent => 'true') : ());
     my $explain = { 'in-use' => sub { $self->refuse_other_hosts($volume) } };
-    $self->{node}->request("DELETE /v1/volumes/id:$volume->{id}", query => \@query, explain => $explain);
+    $self->{node}->request("DELETE /v1/volumes/id:$volume->{id}", query => \@query, explain => $explain, %options);
     return;
 }
 
