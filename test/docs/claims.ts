@@ -71,7 +71,6 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/openstack.md': { '*': { test: 'e2e/openstack/cloud/guide.ts' } },
   'docs/guides/proxmox.md': {
     'Set up the hosts': { notRun: 'it joins tested steps of two other pages; a test compares its mount with theirs' },
-    'Two hosts': { notRun: 'the tests of the drain cover this command' },
     'Schedules and backups': PROXMOX,
     'Restore a disk': PROXMOX,
     '*': { notRun: 'Debian has no Proxmox; the tests replay the calls of these commands' },

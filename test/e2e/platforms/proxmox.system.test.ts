@@ -113,14 +113,13 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     first.guests = { 100: { node: 'here' } };
     second.guests = { 100: { node: 'there' } };
     expect(await first.allocate(100, 1024)).toBe(disk);
-    const remains = (...names: string[]) =>
-      eventually(`only ${names} remain`, async () => {
-        // A busy machine can exceed the time of an unmap.
-        first.ageLocks();
-        for (const host of [first, second]) await host.call('status');
-        return isDeepStrictEqual(await volumesOf(cluster(), 'gone'), names);
-      });
-    await remains(`removed-${id}.${disk}`, disk, clone);
+    await eventually('only the open disk is pending, and its path is free', async () => {
+      // A busy machine can exceed the time of an unmap.
+      first.ageLocks();
+      for (const host of [first, second]) await host.call('status');
+      if (first.links().includes(disk)) return false;
+      return isDeepStrictEqual(await volumesOf(cluster(), 'gone'), [`removed-${id}.${disk}`, disk, clone]);
+    });
     await qemuIo(await first.activate(disk), 'read -P 0 0 4k');
     expect((await file.read(Buffer.alloc(1), 0, 1, 0)).buffer[0]).toBe(1);
 
@@ -141,6 +140,17 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     await second.call('status');
     await cluster().json('volume', 'rename', `gone.removed-${id}.${disk}`, 'gone.vm-102-disk-0');
     for (const each of ['vm-102-disk-0', clone]) await second.io(each, 'read -P 1 0 4k');
+  });
+
+  daemonTest('reports the writes that a copy has lost without an error', async () => {
+    const host = await new ProxmoxHost(cluster(), 'n1', 'lost').add();
+    const disk = await host.allocate(100, 1024);
+    const file = await open(await host.activate(disk), 'r+');
+    await cluster().json('volume', 'open', `lost.${disk}`, '--node', 'n2');
+    await file.write('unsynced');
+    await file.close();
+    expect((await host.try('deactivate_volume', disk)).error).toContain('some writes to its device have failed');
+    expect([await host.mapped(), host.links()]).toEqual([[], []]);
   });
 
   daemonTest('serves the guests that have started before host devices became the default', async () => {

@@ -26,7 +26,7 @@ use Time::Local qw(timegm_modern);
 my $NEWEST_API = 17;
 
 # The time for a whole call. Other tasks wait 10 s for the cluster lock, and Proxmox polls its storages in turn.
-my %SECONDS = (status => 3, locked => 10, removal => 30, other => 90);
+my %SECONDS = (status => 3, locked => 10, unmap => 15, removal => 30, other => 90);
 # A removal leaves its remaining snapshots to a task when less than this is left of its time.
 my $HANDOVER_SECONDS = 28;
 
@@ -356,7 +356,10 @@ sub map_volume {
 # A guest must be able to stop while the node is down, or after another Proxmox cluster has adopted the prefix.
 sub unmap_volume {
     my ($class, $storeid, $scfg, $volname, $snapname) = @_;
-    unmap_device(unverified_storage($storeid, $scfg, 'other'), name_of($volname, $snapname));
+    my $name = name_of($volname, $snapname);
+    # Proxmox copies a disk without a sync, so no other call reports a failed write-back.
+    die "disk '$name' was unmapped, but some writes to its device have failed\n"
+        if unmap_device(unverified_storage($storeid, $scfg, 'other'), $name);
     return 1;
 }
 
@@ -439,7 +442,7 @@ sub uses_devices {
 sub clean_up {
     my ($storeid, $scfg) = @_;
     my @pending = pending_removals(unverified_storage($storeid, $scfg, 'status'));
-    unmap_abandoned(unverified_storage($storeid, $scfg, 'status'), @pending);
+    unmap_abandoned(unverified_storage($storeid, $scfg, 'unmap'), @pending);
     complete_removals(unverified_storage($storeid, $scfg, 'status'), @pending);
     return;
 }

@@ -15,7 +15,7 @@ use v5.36;
 use Exporter qw(import);
 use Fcntl qw(LOCK_EX LOCK_NB SEEK_END);
 use File::Path qw(make_path);
-use List::Util qw(any);
+use List::Util qw(any shuffle);
 use PVE::Cluster ();
 use PVE::INotify ();
 use PVE::Storage::Custom::Archipelago::Guests qw(command_lines mentions);
@@ -27,6 +27,8 @@ our @EXPORT_OK = qw(await_size is_mapped map_device mapped_snapshots release_pat
 my $OPEN_SECONDS = 60;
 # A device that could not be unmapped is in use, as by a guest with another id. Each attempt delays the status.
 my $RETRY_SECONDS = 600;
+# The status starts no unmap with less time than this, because a busy host would kill each one before it ends.
+my $UNMAP_SECONDS = 12;
 
 sub is_mapped {
     my ($storage, $name) = @_;
@@ -54,12 +56,12 @@ sub map_device {
     return path_of($storage->{id}, $name);
 }
 
+# Returns true if the device has lost writes.
 sub unmap_device {
     my ($storage, $name) = @_;
     return if !is_mapped($storage, $name);
     my $lock = lock_disk($storage, $name);
-    unmap_locked($storage, $name);
-    return;
+    return unmap_locked($storage, $name);
 }
 
 # Unmaps the unused devices of guests that are on another host, or gone, and those of the volumes in `@removed`. Proxmox
@@ -71,11 +73,11 @@ sub unmap_abandoned {
     my %is_removed_id = map { ("id:$_->{id}" => 1) } @removed;
     my $is_removed_name = sub { return $_[0] =~ /-removed:/ || $is_removed_id{ mapped_id($storage, $_[0]) // '' } };
     my $guests = PVE::Cluster::get_vmlist()->{ids};
-    for my $name (@names) {
+    for my $name (shuffle @names) {
         my $guest = $guests && $guests->{ vmid_of($name) };
         my $is_abandoned = $guests && !($guest && $guest->{node} eq PVE::INotify::nodename());
         next if !$is_abandoned && !$is_removed_name->($name);
-        last if $storage->node->seconds_left < 1;
+        last if $storage->node->seconds_left < $UNMAP_SECONDS;
         my $lock = try_lock($storage, $name) // next;
         # The next guest with this id may have activated its own disk before the lock was taken.
         my $is_removed = $is_removed_name->($name);
@@ -142,11 +144,11 @@ sub is_named_by_process {
 sub unmap_locked {
     my ($storage, $name) = @_;
     my $id = mapped_id($storage, $name) // return;
-    $storage->node->run(['volume', 'unmap', $id]);
+    my $result = $storage->node->run(['volume', 'unmap', $id]);
     for my $path (map { path_of($storage->{id}, $_) } $id, $name) {
         unlink $path or $!{ENOENT} or die "cannot remove $path: $!\n";
     }
-    return;
+    return $result && $result->{lostWrites};
 }
 
 sub mapped_names {
