@@ -26,9 +26,9 @@ use Time::Local qw(timegm_modern);
 my $NEWEST_API = 17;
 
 # The time for a whole call. Other tasks wait 10 s for the cluster lock, and Proxmox polls its storages in turn.
-my %SECONDS = (status => 3, locked => 10, unmap => 15, removal => 30, other => 90);
+my %SECONDS = (status => 3, locked => 10, unmap => 15, removal => 45, other => 90);
 # A removal leaves its remaining snapshots to a task when less than this is left of its time.
-my $HANDOVER_SECONDS = 28;
+my $HANDOVER_SECONDS = 43;
 
 my %FEATURES = (
     snapshot => { current => 1, snap => 1 },

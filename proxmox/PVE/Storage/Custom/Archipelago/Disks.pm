@@ -20,8 +20,9 @@ our @EXPORT_OK = qw(clone_disk create_disk free_names move_disk remove_disk unma
 my $SECTOR_BYTES = 512;
 # Names that no list shows may be taken too: by an unfinished import, or by a client of a renamed volume.
 my $NAME_ATTEMPTS = 8;
-# The time for each of the unmap and the removal of a disk, after which the removal is deferred.
-my $REMOVAL_STEP_SECONDS = 8;
+# After these times, the removal of a disk is deferred.
+my $UNMAP_SECONDS = 20;
+my $DELETION_SECONDS = 8;
 
 # Returns the name of a new disk, which reads as zeros. Sizes are exact, because QEMU mirrors only between equal disks.
 sub create_disk {
@@ -67,14 +68,16 @@ sub remove_disk {
     my $volume = $storage->find($name);
     my @snapshots = $volume ? snapshots_of($storage, $volume) : orphaned_snapshots($storage, $name);
     my $is_removed = eval {
-        unmap_disk($storage->within($REMOVAL_STEP_SECONDS), $name);
-        $storage->within($REMOVAL_STEP_SECONDS)->remove($volume, is_temporary_disk($name)) if $volume;
+        unmap_disk($storage->within($UNMAP_SECONDS), $name);
+        $storage->within($DELETION_SECONDS)->remove($volume, is_temporary_disk($name)) if $volume;
         1;
     };
     if (!$is_removed) {
         my $obstacle = $@;
         if (my $current = $volume && $storage->find_fields($volume, ['protected'])) {
             die $obstacle if $current->{protected} || may_serve_guest($storage, $volume);
+            # The remedy in the error does not apply any more.
+            warn 'deferring the removal: ', $obstacle =~ s/[.;] .*//r;
             defer_removal($storage, $volume, $name, is_temporary_disk($name));
         }
         release_path($storage, $_) for $name, mapped_snapshots($storage, $name);
