@@ -36,6 +36,7 @@ vi.mock('../../src/integrations/host-shutdown/stalled-devices.ts', () => ({
   StalledDevices: class {
     aborted = new Set();
     during = (work: () => Promise<void>) => step('watch').then(work);
+    whileSyncing = (_id: string, sync: () => Promise<unknown>) => sync();
   },
 }));
 vi.mock('../../src/integrations/host-device/private-directory.ts', () => ({ makePrivateDirectory: vi.fn() }));

@@ -49,13 +49,17 @@ export async function connectionStateOf(directory: string, record: DeviceRecord)
   return state === 'waiting' || state === 'failed' ? state : 'ok';
 }
 
-/** The NBD driver counts no request as in flight while it has no connection to send it on. */
+/**
+ * The NBD driver counts no request as in flight while it has no connection to send it on. `inflight` never includes a
+ * flush, and `stat` does only in newer kernels.
+ */
 export async function activityOf(directory: string, record: DeviceRecord): Promise<DeviceActivity> {
   const numbersIn = async (name: string) => (await attributeOf(record.device, name))?.match(/\d+/g)?.map(Number) ?? [];
   const [readsInFlight = 0, writesInFlight = 0] = await numbersIn('inflight');
-  const { 0: reads = 0, 4: writes = 0, 11: discards = 0, 15: flushes = 0 } = await numbersIn('stat');
+  const { 0: reads = 0, 4: writes = 0, 8: started = 0, 11: discards = 0, 15: flushes = 0 } = await numbersIn('stat');
+  const hasRequests = readsInFlight + writesInFlight + started > 0;
   return {
-    isPending: readsInFlight + writesInFlight > 0 || (await connectionStateOf(directory, record)) === 'waiting',
+    isPending: hasRequests || (await connectionStateOf(directory, record)) === 'waiting',
     progress: writes + discards + flushes + (writesInFlight > 0 ? 0 : reads),
   };
 }

@@ -38,7 +38,7 @@ export async function releaseDevices(options: ReleaseOptions): Promise<ReleaseFa
   const devices = await options.list();
   const lost = new Set<string>();
   const flushOne = async ({ id, name }: MappedDevice) => {
-    if (await isWrittenBack(directory, id, options)) return;
+    if (await stalled.whileSyncing(id, () => isWrittenBack(directory, id, options))) return;
     if (!lost.has(id) && !stalled.aborted.has(id)) report(`The write-back of '${name}' has failed: writes are lost`);
     lost.add(id);
   };
@@ -51,7 +51,7 @@ export async function releaseDevices(options: ReleaseOptions): Promise<ReleaseFa
     await unmountAll(options);
     await closeAll(options);
     await flush();
-    await unmapAll(options);
+    await unmapAll(options, stalled);
   });
   const mapped = await options.list();
   const unmapped = devices.filter(({ id }) => !mapped.some((device) => device.id === id));
@@ -73,7 +73,7 @@ async function isWrittenBack(directory: string, id: string, { clock, report }: R
   }
 }
 
-async function unmapAll(options: ReleaseOptions): Promise<void> {
+async function unmapAll(options: ReleaseOptions, stalled: StalledDevices): Promise<void> {
   for (const device of await options.list()) {
     await options.unmap(device).catch((error: unknown) => {
       options.report(`Cannot unmap '${device.name}': ${ArchipelagoError.from(error, 'unmapping').message}`);
@@ -83,7 +83,7 @@ async function unmapAll(options: ReleaseOptions): Promise<void> {
   if (left.length === 0) return;
   // Flush devices stacked on the volume, such as LVM or dm-crypt, and then the volume's own device.
   await attempt(options, 'sync');
-  await attempt(options, 'sync', ...left.map(({ device }) => device));
+  await Promise.all(left.map(({ id, device }) => stalled.whileSyncing(id, () => attempt(options, 'sync', device))));
 }
 
 async function unmountAll(options: ReleaseOptions): Promise<void> {

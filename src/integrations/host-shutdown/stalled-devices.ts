@@ -25,6 +25,7 @@ export class StalledDevices {
   readonly aborted = new Set<string>();
   private readonly options: StallOptions;
   private readonly lastProgress = new Map<string, { progress: number; atMs: number }>();
+  private readonly syncing = new Set<string>();
   private readonly reported = new Set<string>();
 
   constructor(options: StallOptions) {
@@ -40,6 +41,16 @@ export class StalledDevices {
     } finally {
       end.abort();
       await watching;
+    }
+  }
+
+  /** The device counts as waiting while `sync` runs, because older kernels do not show a flush that is in flight. */
+  async whileSyncing<Value>(id: string, sync: () => Promise<Value>): Promise<Value> {
+    this.syncing.add(id);
+    try {
+      return await sync();
+    } finally {
+      this.syncing.delete(id);
     }
   }
 
@@ -59,7 +70,8 @@ export class StalledDevices {
     if (!this.lastProgress.has(id)) await adoptIfOrphaned(directory, record);
     const { isPending, progress } = await activityOf(directory, record);
     const last = this.lastProgress.get(id);
-    if (!isPending || progress !== last?.progress) this.lastProgress.set(id, { progress, atMs: clock.nowMs() });
+    const isWaiting = isPending || this.syncing.has(id);
+    if (!isWaiting || progress !== last?.progress) this.lastProgress.set(id, { progress, atMs: clock.nowMs() });
     else if (clock.nowMs() - last.atMs >= STALL_MS) {
       this.aborted.add(id);
       report(
