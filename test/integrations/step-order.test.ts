@@ -88,7 +88,7 @@ it('a shutdown syncs before any step that can hang, and again if a device stays 
   const awaitUsers = () => step('await users');
   await releaseDevices({ list: async () => [{ device: 'device' }], unmap, awaitUsers, report: vi.fn() } as never);
   expect(trace.join(', ')).toMatch(
-    /^watch, await users, write back, terminate, umount, .*write back, unmap, sync, sync$/,
+    /^watch, await users, write back, fsfreeze, terminate, umount, .*write back, unmap, sync, sync$/,
   );
 });
 

@@ -24,3 +24,12 @@ export function mountPointIdentity(table: readonly Mount[], path: string): strin
   const parent = mountContaining(table, dirname(path));
   return parent === undefined ? path : `${parent.device} ${join(parent.root, relative(parent.path, path))}`;
 }
+
+/** Whether the table has no other mount of this block device. Propagated copies of a mount end with it. */
+export function isLastMountOfDevice(table: readonly Mount[], { source, device, path }: Mount): boolean {
+  const identity = mountPointIdentity(table, path);
+  return (
+    source.startsWith('/dev/') &&
+    table.every((other) => other.device !== device || mountPointIdentity(table, other.path) === identity)
+  );
+}

@@ -2,6 +2,7 @@
 import { readFile, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
+import { isLastMountOfDevice } from './mount-table.ts';
 import { run, tryRunUntil } from './programs.ts';
 
 /** The kernel's limit. */
@@ -84,13 +85,18 @@ export async function mount(
 
 /** Unmounts everything that is mounted at a path. After a `timeout`, the unmount completes when the device continues. */
 export async function unmount(path: string, timeoutMs = UNMOUNT_TIMEOUT_MS): Promise<void> {
-  while ((await mountAt(path)) !== null) {
-    const result = await tryRunUntil(AbortSignal.timeout(timeoutMs), 'umount', path);
-    if (result === null)
-      throw new ArchipelagoError('timeout', `the unmount of ${path} is still waiting for its device`, {
-        hint: 'fix the cause that `archipelago health` shows, or end the wait with `archipelago volume unmap --force`',
-      });
-    if (result.status !== 0) throw new ArchipelagoError('io-error', `umount ${path} failed: ${result.output}`);
+  const runBounded = async (program: string, ...args: readonly string[]) => {
+    const result = await tryRunUntil(AbortSignal.timeout(timeoutMs), program, ...args);
+    if (result !== null) return result;
+    throw new ArchipelagoError('timeout', `the unmount of ${path} is still waiting for its device`, {
+      hint: 'fix the cause that `archipelago health` shows, or end the wait with `archipelago volume unmap --force`',
+    });
+  };
+  for (let found = await mountAt(path); found !== null; found = await mountAt(path)) {
+    // A frozen file system would keep its device without a mount point at which to thaw it. For others, this fails.
+    if (isLastMountOfDevice(await mounts(), found)) await runBounded('fsfreeze', '--unfreeze', path);
+    const { status, output } = await runBounded('umount', path);
+    if (status !== 0) throw new ArchipelagoError('io-error', `umount ${path} failed: ${output}`);
   }
 }
 

@@ -90,6 +90,9 @@ async function unmountAll(options: ReleaseOptions): Promise<void> {
   const { clock, report } = options;
   const initial = await mountsOn(await options.list());
   if (initial.length === 0) return;
+  // The writers of a frozen file system cannot be killed. For other file systems, this fails.
+  for (const { path, device } of initial)
+    if ((await mountAt(path))?.device === device) await runBounded('fsfreeze', '--unfreeze', path);
   let left = initial;
   for (let attempts = 0; attempts < UNMOUNT_ATTEMPTS && left.length > 0; attempts++) {
     await terminate(hasFilesOn(left), clock, report);

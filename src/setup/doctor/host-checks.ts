@@ -12,7 +12,7 @@ const MAPPING = '`volume map`, the CSI driver and the Ganeti provider need';
 const TOOLS = [
   { package: 'perl-base', programs: ['perl'], reason: `${MAPPING} it.` },
   { package: 'mount', programs: ['mount', 'umount', 'losetup'], reason: `${MAPPING} it.` },
-  { package: 'util-linux', programs: ['blkid', 'blockdev', 'fsck'], reason: 'Mounting a volume needs it.' },
+  { package: 'util-linux', programs: ['blkid', 'blockdev', 'fsck', 'fsfreeze'], reason: 'Mounting a volume needs it.' },
   {
     package: 'e2fsprogs',
     programs: ['mkfs.ext4', 'resize2fs'],
