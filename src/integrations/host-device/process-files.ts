@@ -3,8 +3,10 @@
  * a `stat` never returns. So a file's mount comes from /proc alone: from the mount id in `fdinfo`, or from the mount
  * table of the process's own namespace.
  */
+import { readFileSync, readlinkSync } from 'node:fs';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 import { isSystemError } from '../../base/index.ts';
 import { mountContaining } from './mount-table.ts';
 import { type Mount, parseMounts } from './mounts.ts';
@@ -83,18 +85,13 @@ export class ProcessFiles {
 
   /** Omits sockets and pipes, and the files of a mount that no namespace has any more. */
   private async descriptorsOf(pid: string): Promise<OpenFile[]> {
-    const describe = async (descriptor: string) => {
-      // The `fdinfo` of other descriptors can be long, and takes their locks.
-      if (!(await linkOf(pid, `fd/${descriptor}`))?.startsWith('/')) return [];
-      const id = /^mnt_id:\s+(\d+)/m.exec(await readProcessFile(pid, `fdinfo/${descriptor}`))?.[1];
-      const mount = this.mountsById.get(id ?? '');
-      return mount === undefined ? [] : [{ link: `/proc/${pid}/fd/${descriptor}`, mount }];
-    };
     const descriptors = (await readdir(`/proc/${pid}/fd`).catch(nullIfGone)) ?? [];
     const found: OpenFile[] = [];
-    // Each read takes a descriptor of this process.
-    for (let at = 0; at < descriptors.length; at += BATCH_DESCRIPTORS)
-      found.push(...(await Promise.all(descriptors.slice(at, at + BATCH_DESCRIPTORS).map(describe))).flat());
+    for (const [at, descriptor] of descriptors.entries()) {
+      if (at % BATCH_DESCRIPTORS === 0) await setImmediate();
+      const mount = this.mountsById.get(mountIdOf(pid, descriptor) ?? '');
+      if (mount !== undefined) found.push({ link: `/proc/${pid}/fd/${descriptor}`, mount });
+    }
     return found;
   }
 }
@@ -111,6 +108,17 @@ export async function readProcessFile(pid: string, name: string): Promise<string
     isSystemError(error, 'EINVAL') ? null : nullIfGone(error),
   );
   return text ?? '';
+}
+
+/** Synchronous, because the kernel responds from memory, and the thread pool would cost several times the CPU time. */
+function mountIdOf(pid: string, descriptor: string): string | null {
+  try {
+    // The `fdinfo` of other descriptors can be long, and takes their locks.
+    if (!readlinkSync(`/proc/${pid}/fd/${descriptor}`).startsWith('/')) return null;
+    return /^mnt_id:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8'))?.[1] ?? null;
+  } catch (error) {
+    return isSystemError(error, 'EINVAL', 'ENAMETOOLONG') ? null : nullIfGone(error as NodeJS.ErrnoException);
+  }
 }
 
 /** The kernel cannot show a path that is longer than a page. */
