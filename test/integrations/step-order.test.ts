@@ -24,7 +24,7 @@ vi.mock('../../src/integrations/csi/capabilities.ts', () => ({ fileSystemOf: () 
 vi.mock('../../src/integrations/csi/target-mounts.ts', () => ({ unpublish: () => step('umount') }));
 vi.mock('../../src/integrations/host-device/programs.ts', () => ({
   ...{ run: step, tryRun: step },
-  tryRunUntil: (_: AbortSignal, program: string) => step(program),
+  tryRunFor: (_: number, program: string) => step(program),
 }));
 vi.mock('../../src/integrations/host-device/record.ts', () => ({
   readRecord: async () => ({}),

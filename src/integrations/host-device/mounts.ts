@@ -3,7 +3,7 @@ import { readFile, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, isSystemError } from '../../base/index.ts';
 import { isLastMountOfDevice } from './mount-table.ts';
-import { run, tryRunUntil } from './programs.ts';
+import { run, tryRunFor } from './programs.ts';
 
 /** The kernel's limit. */
 const MAX_SYMLINKS = 40;
@@ -83,10 +83,10 @@ export async function mount(
   await run('mount', ...type, ...(options.length > 0 ? ['-o', options.join(',')] : []), source, path);
 }
 
-/** Unmounts everything that is mounted at a path. After a `timeout`, the unmount completes when the device continues. */
+/** Unmounts everything that is mounted at a path. After a `timeout`, the unmount still waits for its device. */
 export async function unmount(path: string, timeoutMs = UNMOUNT_TIMEOUT_MS): Promise<void> {
   const runBounded = async (program: string, ...args: readonly string[]) => {
-    const result = await tryRunUntil(AbortSignal.timeout(timeoutMs), program, ...args);
+    const result = await tryRunFor(timeoutMs, program, ...args);
     if (result !== null) return result;
     throw new ArchipelagoError('timeout', `the unmount of ${path} is still waiting for its device`, {
       hint: 'fix the cause that `archipelago health` shows, or end the wait with `archipelago volume unmap --force`',

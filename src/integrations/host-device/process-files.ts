@@ -1,13 +1,12 @@
 /**
- * The files that the processes of this host use. Any of them may be on a file system whose server is unresponsive, where
- * a `stat` never returns. So a file's mount comes from /proc alone: from the mount id in `fdinfo`, or from the mount
- * table of the process's own namespace.
+ * The files that the processes of this host use. Any of them may be on a file system whose server is unresponsive,
+ * where a `stat` never returns. So a file's mount comes from /proc alone: from the mount id in `fdinfo`, or from the
+ * mount table of the process's own namespace.
  */
 import { readFileSync, readlinkSync } from 'node:fs';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
-import { isSystemError } from '../../base/index.ts';
+import { isSystemError, nextTurn } from '../../base/index.ts';
 import { mountContaining } from './mount-table.ts';
 import { type Mount, parseMounts } from './mounts.ts';
 
@@ -88,7 +87,7 @@ export class ProcessFiles {
     const descriptors = (await readdir(`/proc/${pid}/fd`).catch(nullIfGone)) ?? [];
     const found: OpenFile[] = [];
     for (const [at, descriptor] of descriptors.entries()) {
-      if (at % BATCH_DESCRIPTORS === 0) await setImmediate();
+      if (at % BATCH_DESCRIPTORS === 0) await nextTurn();
       const mount = this.mountsById.get(mountIdOf(pid, descriptor) ?? '');
       if (mount !== undefined) found.push({ link: `/proc/${pid}/fd/${descriptor}`, mount });
     }

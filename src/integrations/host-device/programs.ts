@@ -15,8 +15,8 @@ export function tryRun(program: string, ...args: readonly string[]): Promise<Pro
 }
 
 /**
- * Like `tryRun`, but resolves to null when `signal` aborts. A program that waits for a device cannot be killed, so it is
- * left behind, and does not keep this process from exiting.
+ * Like `tryRun`, but resolves to null when `signal` aborts. A program that waits for a device cannot be killed, so it
+ * is left behind, and does not keep this process from exiting.
  */
 export function tryRunUntil(
   signal: AbortSignal,
@@ -34,6 +34,15 @@ export function tryRunUntil(
     signal.addEventListener('abort', leave, { once: true });
     result.then(resolve, reject).finally(() => signal.removeEventListener('abort', leave));
   });
+}
+
+/** Like `tryRunUntil`, with a limit in real time. */
+export function tryRunFor(
+  timeoutMs: number,
+  program: string,
+  ...args: readonly string[]
+): Promise<ProgramResult | null> {
+  return tryRunUntil(AbortSignal.timeout(timeoutMs), program, ...args);
 }
 
 function start(program: string, args: readonly string[]): { child: ChildProcess; result: Promise<ProgramResult> } {

@@ -39,7 +39,9 @@ export async function writeBack(
   ]).finally(() => end.abort());
   if (result === null)
     throw new ArchipelagoError('timeout', `${device} of volume '${name}' stays mapped: its writes are still waiting`, {
-      hint: `fix the cause that \`archipelago health\` shows, or discard them with \`archipelago volume unmap --force ${device}\``,
+      hint:
+        'fix the cause that `archipelago health` shows, ' +
+        `or discard them with \`archipelago volume unmap --force ${device}\``,
     });
   if (result.status === 0 || result.status === WRITES_LOST) return result.status === 0;
   throw new ArchipelagoError('io-error', `cannot write back the cache of ${device}: ${result.output}`);

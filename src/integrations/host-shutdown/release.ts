@@ -2,7 +2,7 @@
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { MappedDevice } from '../host-device/host-devices.ts';
 import { type Mount, mountAt, mounts } from '../host-device/mounts.ts';
-import { type ProgramResult, tryRunUntil } from '../host-device/programs.ts';
+import { type ProgramResult, tryRunFor } from '../host-device/programs.ts';
 import { readRecord, recordDirectory } from '../host-device/record.ts';
 import { writeBack } from '../host-device/write-back.ts';
 import { hasDeviceOpen, hasFilesOn, hasMounted, terminate } from './processes.ts';
@@ -130,5 +130,5 @@ async function attempt({ report }: ReleaseOptions, program: string, ...args: rea
 }
 
 function runBounded(program: string, ...args: readonly string[]): Promise<ProgramResult | null> {
-  return tryRunUntil(AbortSignal.timeout(STEP_TIMEOUT_MS), program, ...args);
+  return tryRunFor(STEP_TIMEOUT_MS, program, ...args);
 }

@@ -39,7 +39,8 @@ export function checkKeyringMode(
 export const shareWith = (gid: number, file: string) => `chgrp ${gid} ${quoted(file)} && chmod 0640 ${quoted(file)}`;
 
 export function describeVersions({ librados, daemons }: CephVersions): Finding {
-  const finding = `This host has librados ${librados || 'of an unknown version'}, and Ceph runs ${daemons.join(' and ')}.`;
+  const version = librados || 'of an unknown version';
+  const finding = `This host has librados ${version}, and Ceph runs ${daemons.join(' and ')}.`;
   if (readsAes256k(librados))
     return note('ceph', finding, 'This librados reads keys of the types aes and aes256k.', 'No action is needed.');
   return note(

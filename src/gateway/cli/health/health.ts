@@ -68,7 +68,9 @@ async function reportUnreachable({ message, hint }: ArchipelagoError, clock: Clo
     code: 'cluster-unreachable',
     severity: 'critical',
     message: `The cluster is down or unreachable: ${message}.${consequence}`,
-    hint: `Query another node, or run \`archipelago doctor\` on the node's host${hint === null ? '' : `; ${hint}`}.${remedy}`,
+    hint:
+      "Query another node, or run `archipelago doctor` on the node's host" +
+      `${hint === null ? '' : `; ${hint}`}.${remedy}`,
     affected: [],
     count: 1,
   };
