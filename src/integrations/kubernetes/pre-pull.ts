@@ -3,7 +3,7 @@
  * image, and Helm waits for no DaemonSet in a hook.
  *
  * - A *pull pod* belongs to the hook's DaemonSet. It runs each new image once, and is then `Running`.
- * - A host is *unavailable* if its Node is not ready, or has no capacity for the pull pod.
+ * - A host is *unavailable* if its Node is not ready, or if the scheduler or kubelet refuses its pull pod.
  *
  * Invariant: the wait succeeds only if each host that could stop a node has the images, or the operator has exempted it.
  */
@@ -114,12 +114,13 @@ function assessHost(node: KubernetesNode, pull: Pod, pods: readonly Pod[]): Omit
 function findUnavailability(node: KubernetesNode, pull: Pod): string | null {
   if (!node.status.conditions.some(({ type, status }) => type === 'Ready' && status === 'True'))
     return 'its Node is not ready';
+  // As under disk pressure, which a change of the values may have to repair.
+  if (pull.status.phase === 'Failed') return `kubelet has refused the pod: ${pull.status.message}`;
   const refused = pull.status.conditions.find(({ type, status }) => type === 'PodScheduled' && status === 'False');
   return refused === undefined ? null : `it accepts no further pod: ${refused.message}`;
 }
 
 function findFailure(pull: Pod): string | null {
-  if (pull.status.phase === 'Failed') return `kubelet has refused the pod: ${pull.status.message}`;
   for (const { name, state, restartCount } of statusesOf(pull)) {
     const { image } = containersOf(pull).find((container) => container.name === name)!;
     const { waiting, terminated } = state;

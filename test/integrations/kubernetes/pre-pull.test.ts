@@ -44,6 +44,11 @@ function unschedulable(): Pod {
   return { metadata, spec: { ...spec, nodeName: undefined, affinity }, status: { ...status, conditions } };
 }
 
+function evicted(): Pod {
+  const { metadata, spec, status } = pull(INITIALIZING);
+  return { metadata, spec, status: { ...status, phase: 'Failed', message: 'DiskPressure', containerStatuses: [] } };
+}
+
 function resources(pods: Pod[], nodes = [node()], status = {}): PullResources {
   const metadata = { name: 'pull', uid: 'pull', labels: {} };
   return {
@@ -62,6 +67,8 @@ it.each([
   ['failing: new does not run there', [pull({ terminated: { exitCode: 255 } })], {}],
   ['failing: new does not run there', [pull({}, 1)], {}],
   ['failing: it accepts no further pod: Too many pods', [unschedulable(), OLD_NODE], {}],
+  ['failing: kubelet has refused the pod: DiskPressure', [evicted(), OLD_NODE], {}],
+  ['done: its pods use the images', [evicted(), pod('worker', 'new', 'running')], {}],
   ['failing: its Node is not ready', [pull(INITIALIZING), OLD_NODE], DOWN],
   ['failing: its Node is not ready', [pull(INITIALIZING), pod('worker', 'new', BACK_OFF)], DOWN],
   ['done: its pods use the images', [pull(INITIALIZING), pod('worker', 'new', 'running')], DOWN],
