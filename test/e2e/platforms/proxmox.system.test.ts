@@ -142,6 +142,23 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     for (const each of ['vm-102-disk-0', clone]) await second.io(each, 'read -P 1 0 4k');
   });
 
+  daemonTest('refuses to remove a disk that a guest with another id may be using on another host', async () => {
+    const first = await new ProxmoxHost(cluster(), 'n1', 'lent').add();
+    const second = first.peer(cluster(), 'n2');
+    const disk = await first.allocate(100, 1024);
+    await first.activate(disk);
+    for (const type of ['qemu', 'lxc'] as const) {
+      const config = `${type === 'lxc' ? 'mp0' : 'scsi1'}: lent:${disk},size=1M\n`;
+      second.guests = { 100: { node: 'here' }, 200: { node: 'there', type, config } };
+      await expect(second.call('free_image', disk)).rejects.toThrow('is in use at the node n1');
+    }
+    expect(await second.list()).toEqual([disk]);
+
+    second.guests = { 100: { node: 'here' }, 200: { node: 'there', config: `scsi1: lent:${disk}1,size=1M\n` } };
+    await second.call('free_image', disk);
+    expect(await second.list()).toEqual([]);
+  });
+
   daemonTest('reports the writes that a copy has lost without an error', async () => {
     const host = await new ProxmoxHost(cluster(), 'n1', 'lost').add();
     const disk = await host.allocate(100, 1024);

@@ -42,8 +42,8 @@ export class ProxmoxHost {
   readonly config: StorageConfig;
   readonly clusterDirectory: string;
   api = 17;
-  /** The host of each guest. This one is `here`. */
-  guests: Record<number, { node: string }> | null = null;
+  /** The host of each guest, and the text of its configuration. This host is `here`. */
+  guests: Record<number, { node: string; type?: 'qemu' | 'lxc'; config?: string }> | null = null;
 
   constructor(cluster: Cluster, node: string, storage: string, config: StorageConfig = {}, clusterDirectory?: string) {
     this.storage = storage;

@@ -18,13 +18,15 @@ our @EXPORT_OK = qw(command_line_of command_lines has_export may_serve_guest men
 # The query runs under the cluster lock.
 my $QUERY_SECONDS = 3;
 
-# Returns true if a guest on this host uses the disk, or its own guest is on another host, whose processes are unknown.
-# Proxmox destroys a guest only on its own host, and only when it has stopped.
+# Returns true if a guest on this host uses the disk, or if a guest on another host, whose processes are unknown, owns
+# or lists it. Proxmox destroys a guest only on its own host, and only when it has stopped.
 sub may_serve_guest {
     my ($storage, $volume) = @_;
     my $owner = (parse_disk_name($volume->{disk}))[1];
-    my $guest = (PVE::Cluster::get_vmlist()->{ids} // {})->{$owner};
-    return 1 if $guest && $guest->{node} ne PVE::INotify::nodename();
+    my $guests = PVE::Cluster::get_vmlist()->{ids} // {};
+    for my $vmid (grep { $guests->{$_}{node} ne PVE::INotify::nodename() } keys %$guests) {
+        return 1 if $vmid == $owner || mentions(config_of($vmid, $guests->{$vmid}), "$storage->{id}:$volume->{disk}");
+    }
 
     my $path = path_of($storage->{id}, $volume->{disk});
     return 1 if is_mounted($path);
@@ -40,6 +42,13 @@ sub may_serve_guest {
         }
     }
     return 0;
+}
+
+# Returns the text of a guest's configuration. It is empty if the guest has just left that host.
+sub config_of {
+    my ($vmid, $guest) = @_;
+    my $directory = ($guest->{type} // '') eq 'lxc' ? 'lxc' : 'qemu-server';
+    return PVE::Cluster::get_config("nodes/$guest->{node}/$directory/$vmid.conf") // '';
 }
 
 # Linux lists the device of each mounted file system there, also of one in the namespace of a container.
