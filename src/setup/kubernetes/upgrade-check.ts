@@ -6,6 +6,7 @@ import { AdminClient } from '../../api/client/client.ts';
 import { ArchipelagoError, type Clock, pathExists } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { checkCertificate } from '../../sockets/certificates.ts';
+import { isUnfinished } from '../host/new-cluster.ts';
 import { isFree, listeners } from '../local/ports.ts';
 import { checkLevelOfBackup, checkLevelOfNode } from './level-check.ts';
 import type { NodeState } from './node-state.ts';
@@ -33,7 +34,8 @@ export async function checkUpgrade(
   const member = pathExists(raftDirectory) ? state.readIdentity() : null;
   if (member !== null) {
     refuseOtherLocation(planned.store, member.store);
-    refuseOtherCluster(clusterId, member.clusterId);
+    // A first node that has never started, as on a port that is in use, has not written to the store yet.
+    if (clusterId !== null || !isUnfinished(planned.dataDirectory)) refuseOtherCluster(clusterId, member.clusterId);
     await refuseUsedPorts(planned, state.readPorts());
   }
   if (!isLevelChecked && clusterId !== null) await checkLevelOfBackup(() => readBackupLevel({ ...planned, clusterId }));

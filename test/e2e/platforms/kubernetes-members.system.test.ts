@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { join, resolve } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { expect, it, onTestFinished } from 'vitest';
@@ -279,4 +280,21 @@ it('lets a later version return to this one until its upgrade is finished, also 
 
   rmSync(home('store/registry'), { recursive: true });
   await check().expectFailure('the feature level is unknown', 5);
+});
+
+it('lets an upgrade repair an installation that has found a port in use', TIMEOUT, async () => {
+  const { fake, home, node, members } = await startSite();
+  const { address } = fake.nodes.get('voter')!;
+  const other = createServer().listen(7003, address);
+  onTestFinished(() => void other.close());
+  await once(other, 'listening');
+  const failed = node('voter', { config: { http: { listen: `${address}:7003` } } });
+  expect(await failed.ended, failed.output).not.toBe(0);
+
+  const check = node('voter', { mode: 'check' });
+  expect(await check.ended, check.output).toBe(0);
+  node('voter');
+  await members('voter');
+  await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
+  await node('voter', { mode: 'check', store: 'empty' }).expectFailure('the store has no cluster');
 });
