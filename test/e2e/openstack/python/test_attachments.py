@@ -323,6 +323,17 @@ class Attachments(CinderTest):
         self.driver.terminate_connection(volume, None, force=True)
         self.assertEqual(open_nodes(volume), [])
 
+    def test_a_forced_detach_with_a_connector_fences_at_the_next_attachment(self):
+        volume = self.create()
+        attachment = self.attach(volume, "compute2")
+        guest = connect(attachment)
+        self.api.terminate_connection(self.context, self.reload(volume), {"host": "compute2"})
+        self.api.detach(self.context, self.reload(volume), attachment.id)
+        self.driver.get_volume_stats(refresh=True)
+        with connect(self.attach(volume, "compute2")) as next_guest:
+            self.assert_fenced(guest)
+            next_guest.write(b"alive")
+
     def test_refuses_a_host_without_a_node(self):
         with self.assertRaisesRegex(exception.VolumeBackendAPIException, "elsewhere"):
             self.driver.initialize_connection(self.create(), {"host": "elsewhere"})
