@@ -1,6 +1,7 @@
 /** Builds debian/Dockerfile with Docker, from local packages alone. */
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -18,6 +19,7 @@ export const PRODUCT_IMAGE_TOOLS = [...PACKAGE_TOOLS, 'docker', 'ceph-20'];
 export const PRODUCT_REPOSITORY = `localhost/archipelago-${randomUUID()}`;
 
 const HOME = '/usr/lib/archipelago';
+const BINDING = 'build/archipelago_rados.node';
 const DOCKERFILE = resolve(import.meta.dirname, '../../../../debian/Dockerfile');
 
 /**
@@ -71,6 +73,12 @@ async function replaceProgram(
 ): Promise<string> {
   const image = `${PRODUCT_REPOSITORY}:${tag}`;
   for (const name of ['src', 'bin']) await cp(join(program, name), join(context, name), { recursive: true });
+  // A release loads only the binding of its own sources. A copy of this checkout has no script, and keeps the image's.
+  const build = join(program, 'scripts/build-rados.sh');
+  if (existsSync(build)) {
+    await run('sh', [build]);
+    await cp(join(program, BINDING), join(context, BINDING));
+  }
   const { version } = JSON.parse(await readFile(join(program, 'package.json'), 'utf8'));
   const dockerfile = `FROM ${base}
     USER root
