@@ -5,7 +5,7 @@
  * - A *pull pod* belongs to the hook's DaemonSet. It runs each new image once, and is then `Running`.
  * - A host is *unavailable* if its Node is not ready, or if the scheduler or kubelet refuses its pull pod.
  *
- * Invariant: the wait succeeds only if each host that could stop a node has the images, or the operator has exempted it.
+ * Invariant: the wait succeeds only if each host that could stop a node has the images, or is exempted.
  */
 import { ArchipelagoError, type Clock, pause, plural } from '../../base/index.ts';
 import type { DaemonSet, KubernetesApi, KubernetesNode, Pod } from './api.ts';

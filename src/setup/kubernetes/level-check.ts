@@ -9,11 +9,11 @@ import { LATEST_LEVEL } from '../../registry/index.ts';
  * node without a lease or a quorum may have missed a change.
  */
 export async function checkLevelOfNode(node: Pick<AdminClient, 'request' | 'checkReady'>): Promise<boolean> {
-  // A broken cluster needs its upgrade or rollback most, so the caller has another source.
   const isReady = await node.checkReady().then(
     () => true,
     () => false,
   );
+  // A broken cluster needs its upgrade or rollback most, so the caller has another source.
   const status = await node.request('clusterStatus').catch(() => null);
   if (status === null) return false;
   refuseLevel(status.level);
@@ -39,8 +39,8 @@ export async function checkLevelOfBackup(readLevel: () => Promise<number>): Prom
 
 function refuseLevel(level: number): void {
   if (level <= LATEST_LEVEL) return;
-  const message = `the cluster is at feature level ${level}, but version ${VERSION} supports only level ${LATEST_LEVEL}`;
-  throw new ArchipelagoError('unsupported-version', message, {
+  const limit = `version ${VERSION} supports only level ${LATEST_LEVEL}`;
+  throw new ArchipelagoError('unsupported-version', `the cluster is at feature level ${level}, but ${limit}`, {
     hint:
       'a finished upgrade cannot be undone: keep the running version, or choose a newer one. If Helm now lists the ' +
       'release as pending-rollback, roll it back to the deployed revision of `helm history`',

@@ -45,7 +45,8 @@ function addNode(kubernetes: Command, session: CliSession, pods: KubernetesPods)
     summary: "Run this host's node, after creating or joining the cluster if necessary",
     details:
       'Only the first voter creates a cluster, and never over a store that has one. In the mode `pause` it ' +
-      'prepares a recovery and starts no node. In the mode `check` it tests this version and the settings, and exits. ' +
+      'prepares a recovery and starts no node. In the mode `check` it tests this version and the settings, and ' +
+      'exits. ' +
       REFERENCE,
     options: [
       required('--host <name>', "name of this host's Node object"),

@@ -24,7 +24,9 @@ export async function loadDriver(driver: HostDeviceDriver): Promise<void> {
   const problem = findDriverProblem(driver, { release: release(), hasPath: existsSync });
   if (problem === null) return;
   throw new ArchipelagoError('conflict', `this host cannot use the device driver '${driver}': ${problem}`, {
-    hint: "install a kernel that has it, change the chart's `devices.driver`, or exclude the host with `workers.nodeSelector`",
+    hint:
+      "install a kernel that has it, change the chart's `devices.driver`, or exclude the host with " +
+      '`workers.nodeSelector`',
   });
 }
 
