@@ -89,9 +89,8 @@ export async function startHelper(
   id: string,
   volume: string,
   readOnly = 'no',
-  waitSeconds = '300',
 ): Promise<string> {
-  const values = { driver: 'auto', directory, id, server, export: `device/${volume}`, readOnly, waitSeconds };
+  const values = { driver: 'auto', directory, id, server, export: `device/${volume}`, readOnly };
   const words = Object.entries(values).map(([name, value]) => `${name} ${encodeURIComponent(value)}`);
   const out = `${directory}/${id}.out`;
   const output = await run(
@@ -105,7 +104,7 @@ export async function startHelper(
 }
 
 export async function signal(
-  name: 'TERM' | 'KILL' | 'PIPE',
+  name: 'TERM' | 'KILL' | 'PIPE' | 'USR1',
   { directory, run }: DeviceHost,
   id: string,
 ): Promise<void> {

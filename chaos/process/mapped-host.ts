@@ -16,9 +16,10 @@ import { eventually } from './wait.ts';
 const SECTOR_BYTES = 512;
 const PAGE_BYTES = 4096;
 /** Keeps the mounts below $0, and drops those of other tests, whose devices the copies would keep busy. */
-const CONTAINER = `
+export const DROP_OTHER_MOUNTS = `
   awk -v own="$0" '/ - fuse | \\/dev\\/(loop|nbd)/ && index($5, own) != 1 { print $5 }' /proc/self/mountinfo |
-  xargs --no-run-if-empty umount --lazy --no-canonicalize; cd "$1" && echo && exec sleep infinity`;
+  xargs --no-run-if-empty umount --lazy --no-canonicalize`;
+const CONTAINER = `${DROP_OTHER_MOUNTS}; cd "$1" && echo && exec sleep infinity`;
 
 export interface MarkedVolume {
   readonly id: string;

@@ -93,6 +93,15 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'user-mode-linux'])('a host with 
     expect(await host.run(`${UNTIL_MOUNTED}; cat /srv/web/{waited,closed}`)).toBe('waited\nclosed');
   });
 
+  it('shuts down while the device waits for a missing node', async () => {
+    await host.run(`
+      systemctl stop archipelago@n1 archipelago-front@n1
+      systemd-run --property=TimeoutStopSec=infinity dd if=/dev/urandom of=/srv/web/unsynced bs=1M count=4 conv=fsync`);
+    expect(await host.shutDown()).toEqual([]);
+    await host.boot();
+    expect(await host.run(`${UNTIL_MOUNTED}; cat /srv/web/closed`)).toBe('closed');
+  });
+
   it('mounts the volume after a power cut, with every synced file', async () => {
     const digests = 'cd /srv/web; md5sum synced-{1..8}';
     const written = await host.run(`

@@ -94,6 +94,29 @@ END
     expect(await probe(), 'without the rule').toContain('ID_FS_TYPE=xfs');
   });
 
+  it('shuts down while devices wait for a missing node, and logs their loss', async () => {
+    const host = await hostWithCluster(1);
+    await host.run(`
+      systemctl start archipelago@n1
+      archipelago volume create web --size 64M
+      archipelago volume map web --mount /srv/web
+      echo synced | dd of=web/synced conv=fsync
+      device=$(archipelago volume map first)
+      systemctl stop archipelago@n1 archipelago-front@n1
+      # Without an end of the wait, this unit would never stop.
+      systemd-run --property=TimeoutStopSec=infinity dd if=/dev/urandom of=/srv/web/unsynced bs=1M count=4 conv=fsync
+      systemd-run --property=KillMode=none dd if=/dev/urandom of=$device bs=1M count=4
+      until [ "$(archipelago volume mapped | grep -c WAITING)" = 2 ]; do sleep 0.2; done`);
+    await host.shutDown();
+
+    await host.boot();
+    const log = await host.run('journalctl --unit=archipelago-host --output=cat');
+    for (const name of ['web', 'first']) expect(log).toContain(`'${name}' has waited for 90 s`);
+    expect(log).toMatch(/Unmapped 2 of 2 volumes. Writes to .* were lost.*Failed with result/s);
+    await host.run('systemctl start archipelago@n1; archipelago volume map web --mount /srv/web');
+    expect(await host.run('cat web/synced')).toBe('synced');
+  });
+
   it('gives the same device to a `volume map` that races with another', async () => {
     const host = await hostWithCluster(1);
     const device = await host.run('systemctl start archipelago@n1; archipelago volume map first');

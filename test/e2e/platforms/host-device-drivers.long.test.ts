@@ -67,12 +67,12 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     await run(`head -c 6 ${devices[0]} | grep theirs && nbd-client -d ${devices[0]} && nbd-client -d /dev/nbd0`);
   });
 
-  it('fails a request that was in flight when its node died, after the timeout', {
+  it('fails a request that was in flight when its node died, once the wait is ended, and for good', {
     timeout: DEVICE_TIMEOUT_MS,
   }, async () => {
     const { run, directory } = host();
     await cluster().createVolume('lost', '8M');
-    const device = await startHelper(host(), '5', 'lost', 'no', '2');
+    const device = await startHelper(host(), '5', 'lost');
     cluster().signal('n1', 'SIGSTOP');
     await run(
       `(dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct; ` +
@@ -80,7 +80,16 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     );
     await run(`until grep -q '[1-9]' /sys/block/${device.slice(5)}/inflight; do sleep 0.1; done`);
     await cluster().kill('n1');
+    await run(`until grep -q waiting ${directory}/5.state; do sleep 0.1; done; test ! -e ${directory}/status`);
+    await run(`(sleep 600 < ${device} > /dev/null 2>&1 & echo $! > ${directory}/user); sleep 1`);
+    await signal('USR1', host(), '5');
     expect(await run(`until [ -s ${directory}/status ]; do sleep 0.1; done; cat ${directory}/status`)).toBe('1');
     await cluster().start('n1');
+    await cluster().ready('n1');
+    await run(`until grep -q failed ${directory}/5.state; do sleep 0.1; done`);
+    await signal('KILL', host(), '5');
+    expect(await startHelper(host(), '5', 'lost'), 'the next helper does not revive it').toBe(device);
+    await expect(run(`sleep 3; dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct`)).rejects.toThrow(/error/);
+    await run(`kill $(cat ${directory}/user); while [ -e ${directory}/5 ]; do sleep 0.1; done`);
   });
 });

@@ -33,6 +33,22 @@ export const STORE_FAULTS: readonly Fault[] = [
   },
   { name: 'no free space', findings: { 'store-full': 'critical' }, cause: (cluster) => leaveFree(cluster, 0) },
   {
+    name: 'a host device that writes to a full store',
+    findings: { 'devices-waiting': 'critical', 'store-full': 'critical' },
+    affects: 'mapped',
+    async cause(cluster) {
+      await cluster.createVolume('mapped', '32M');
+      const device = await NbdClient.connect(cluster.uri('device/mapped', 'n1'));
+      const free = await leaveFree(cluster, 0);
+      const written = device.write(0, Buffer.alloc(16 << 20, 1));
+      return async () => {
+        await free();
+        await written.finally(() => device.close());
+        await cluster.json('volume', 'rm', 'mapped', '--permanent');
+      };
+    },
+  },
+  {
     name: 'a store that refuses writes',
     findings: { 'worker-failing': 'warning', 'store-failing': 'critical' },
     affects: 'registry-backup',

@@ -5,12 +5,13 @@ import type { Cluster } from '../../../../chaos/process/cluster.ts';
 import { run } from '../../../../chaos/process/programs.ts';
 import { bootSector, problemsOfDisk, problemsOfReports } from '../../../../chaos/process/qemu/guest.ts';
 import { TravellingGuest } from '../../../../chaos/process/qemu/travel.ts';
-import { eventually } from '../../../../chaos/process/wait.ts';
+import { eventually, sleep } from '../../../../chaos/process/wait.ts';
 import { nodePaths } from '../../../../src/daemon/layout.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import { ALL, CachedDisk, EVEN, ODD, type Setting, VOLUME_MIB } from './disk.ts';
 
 const MIB = 2 ** 20;
+const IO_TIMEOUT_MS = 5_000;
 
 export async function crashAndMigrate(setting: Setting): Promise<void> {
   const { cluster } = setting;
@@ -155,33 +156,25 @@ async function fenceHost(setting: Setting): Promise<void> {
   assert.deepEqual(await disk.staleAt('n2'), EVEN, 'the dirty pages of the fenced host are not written');
 }
 
-/** The kernel reports a failed write-back once, and marks the pages clean. */
 async function exceedTimeout(setting: Setting): Promise<void> {
-  const { cluster, driver } = setting;
+  const { cluster } = setting;
   const { config } = nodePaths(cluster.directory, 'n1');
   await cluster.terminate('n1');
-  writeFileSync(config, `ioTimeoutMs = 5000\n${readFileSync(config, 'utf8')}`);
+  writeFileSync(config, `ioTimeoutMs = ${IO_TIMEOUT_MS}\n${readFileSync(config, 'utf8')}`);
   await cluster.start('n1');
   await cluster.ready();
-  const retryFlush = async (aio: string) => {
-    const disk = await CachedDisk.create(setting, 'n1');
-    await disk.start('n1', `aio=${aio}`);
-    await disk.write(ALL);
-    assert(await disk.flush());
-    await cluster.kill('n1');
-    await disk.write(EVEN);
-    assert(!(await disk.flush()));
-    await cluster.start('n1');
-    await cluster.ready();
-    // The `nbd` driver ends its device instead.
-    if (driver === 'fuse')
-      await eventually('the device reconnects', async () => (await cluster.info(disk.name)).clients > 0);
-    const isFlushed = await disk.flush();
-    assert.deepEqual(await disk.staleAt('n2'), EVEN, 'only the unflushed writes are lost');
-    return isFlushed;
-  };
-  assert(!(await retryFlush('threads')), 'no later flush conceals the loss');
-  if (driver === 'fuse') assert(await retryFlush('io_uring'), 'the control: with io_uring, a later flush does');
+  const disk = await CachedDisk.create(setting, 'n1');
+  await disk.start('n1');
+  await disk.write(ALL);
+  assert(await disk.flush());
+  await cluster.kill('n1');
+  await disk.write(EVEN);
+  const flushed = disk.flush();
+  await sleep(3 * IO_TIMEOUT_MS);
+  await cluster.start('n1');
+  await cluster.ready();
+  assert(await flushed);
+  assert.deepEqual(await disk.staleAt('n2'), []);
 }
 
 export const VARIANTS = {
@@ -190,7 +183,7 @@ export const VARIANTS = {
   'is empty after an unmap, which a killed guest needs before its successor starts': replaceKilledGuest,
   'keeps dirty pages through a growth, zeroes ranges, and prevents a revert': changeVolume,
   'writes nothing back from a fenced host': fenceHost,
-  'fails every flush after an outage that exceeds the timeout': exceedTimeout,
+  'keeps its dirty pages through an outage that exceeds the I/O timeout': exceedTimeout,
 };
 
 export const SCENARIOS: Readonly<Record<string, (setting: Setting) => Promise<void>>> = {
