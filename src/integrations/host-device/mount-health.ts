@@ -3,14 +3,17 @@
  * that.
  */
 import { constants } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { isSystemError, systemErrorName } from '../../base/index.ts';
 import type { Mount } from './mounts.ts';
+import { tryRun } from './programs.ts';
 
 /** Linux 6.15 and later show these for ext4. */
 const FAILED_OPTIONS = ['shutdown', 'emergency_ro'];
 /** Opens an unnamed file in a directory (linux/fcntl.h). */
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
+/** Exits with the error number. */
+const OPEN_PROGRAM = 'exit(sysopen(my $file, $ARGV[0], $ARGV[1], 0600) ? 0 : $! + 0)';
 
 /** Returns why the file system has failed, or null if it shows no failure. Writes nothing. */
 export async function mountProblem({ path, options, superOptions = [] }: Mount): Promise<string | null> {
@@ -31,10 +34,9 @@ export async function mountProblem({ path, options, superOptions = [] }: Mount):
 export async function probeMount(mount: Mount): Promise<string | null> {
   const problem = await mountProblem(mount);
   if (problem !== null || !mount.options.includes('rw')) return problem;
-  return open(mount.path, O_TMPFILE | constants.O_WRONLY, 0o600).then(
-    (file) => file.close().then(() => null),
-    (error: NodeJS.ErrnoException) => problemIn(error, mount.path),
-  );
+  // The open waits for as long as the device does. In this process, four such waits would block all file operations.
+  const { status } = await tryRun('perl', '-e', OPEN_PROGRAM, mount.path, String(O_TMPFILE | constants.O_WRONLY));
+  return problemIn(-status, mount.path);
 }
 
 /** Other errors, such as ENOSPC, do not call for a remount. */
