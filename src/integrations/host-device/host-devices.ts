@@ -16,6 +16,7 @@ import { hasItsDevice, whilePinned } from './identity.ts';
 import { removeMountCopies } from './mount-copies.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
+import { tryRunUntil } from './programs.ts';
 import { attachReadOnlyView, detachReadOnlyView, refuseUsedView } from './read-only-view.ts';
 import {
   type DeviceRecord,
@@ -274,11 +275,21 @@ class HelperDevices implements HostDevices {
   private async startFirstHelper(values: HelperValues): Promise<boolean> {
     const cleanUp = () => removeUnrecorded(this.directory, values['id']!);
     if (!(await cleanUp())) return false;
-    return startHelper({ ...values, driver: this.options.driver ?? 'auto' }).catch(async (error: unknown) => {
+    const driver = this.options.driver ?? 'auto';
+    const hasStarted = await startHelper({ ...values, driver }).catch(async (error: unknown) => {
       // A failed cleanup must not hide the cause. The next attach or detach repeats it.
       await cleanUp().catch(() => undefined);
       throw error;
     });
+    if (hasStarted) await this.openOnce(values['id']!);
+    return hasStarted;
+  }
+
+  /** The first open of an NBD device reads its partition table. It must not be that of an unmap without a node. */
+  private async openOnce(id: string): Promise<void> {
+    const record = await readRecord(this.directory, id);
+    if (record?.driver !== 'nbd' || !(await this.hasItsDevice(record))) return;
+    await tryRunUntil(AbortSignal.timeout(FREE_TIMEOUT_MS), 'blockdev', '--getsize64', record.device);
   }
 
   /** Starts the successor of a dead helper, which adopts an NBD device and replaces a loop device. */
