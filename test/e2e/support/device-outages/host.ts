@@ -1,7 +1,7 @@
 /** A host with mapped devices at node n1, whose cluster has a short `ioTimeoutMs` and a store that can fill up. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { type Cluster, prepareCluster } from '../../../../chaos/process/cluster.ts';
 import type { AtEnd } from '../../../../chaos/process/ending.ts';
@@ -11,6 +11,7 @@ import type { HealthFinding } from '../../../../src/api/health/health.ts';
 import { nodePaths } from '../../../../src/daemon/layout.ts';
 import type { HostDeviceDriver } from '../../../../src/integrations/host-device/record.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
+import { fillUp } from '../../../support/small-disk.ts';
 
 export const IO_TIMEOUT_MS = 3_000;
 const MIB = 2 ** 20;
@@ -49,12 +50,15 @@ export class OutageHost {
     const cluster = await prepareCluster(setting.atEnd);
     cluster.launcher = launcher;
     await cluster.up('--nodes', String(nodes), '--store-directory', join(disk, 'store'));
+    const { names } = cluster;
     await cluster.down();
-    for (const name of cluster.names) {
+    for (const name of names) {
       const { config } = nodePaths(cluster.directory, name);
       writeFileSync(config, `ioTimeoutMs = ${IO_TIMEOUT_MS}\n${readFileSync(config, 'utf8')}`);
     }
     await cluster.up();
+    const { reconnectSeconds } = await cluster.admin('n1').request('volumeUri', { name: 'first' });
+    assert.equal(reconnectSeconds * 1000, IO_TIMEOUT_MS, 'the node has the short timeout');
     const host = new OutageHost(setting, cluster, disk);
     writeFileSync(join(host.home, 'content'), host.content);
     return host;
@@ -102,8 +106,9 @@ export class OutageHost {
 
   /** Leaves less space than a writer needs. */
   fillStore(): void {
-    const { bavail, bsize } = statfsSync(this.disk);
-    writeFileSync(join(this.disk, 'ballast'), Buffer.alloc(bavail * bsize - 4 * MIB));
+    const ballast = join(this.disk, 'ballast');
+    fillUp(ballast);
+    truncateSync(ballast, statSync(ballast).size - 4 * MIB);
   }
 
   freeStore(): void {
