@@ -9,7 +9,8 @@ Any number of services may run this at once, and none keeps any state:
 2. A close reads the volume's marks and revision, then the database, and is conditional on that revision. Archipelago
    refuses it if a mark or an open has come in between, and the service then decides again.
 
-A detach fences. A clean-up never does: Archipelago refuses its close while the node has a client.
+A detach fences, at the latest with the next report. A clean-up never does: Archipelago refuses its close while the node
+has a client.
 """
 
 from __future__ import annotations
@@ -204,7 +205,8 @@ class Connections:
                 if node is None:
                     self._remove_marks(entry, opens.obsolete_marks())
                     return
-                if self._close_unused(reading, node):
+                close = self._fence if reading.opens.has_unfinished_detach(node) else self._close_unused
+                if close(reading, node):
                     LOG.info("Closed the abandoned open of volume %s at node %s", volume.id, node)
                 kept.add(node)
 

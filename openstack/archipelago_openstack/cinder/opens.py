@@ -101,6 +101,14 @@ class Opens:
         is_used = any(node in each.nodes or not (each.nodes or each.is_reserved) for each in self.attachments)
         return node in self.nodes and not is_used and not self.pending_marks(node)
 
+    def has_unfinished_detach(self, node: str) -> bool:
+        """A recent detach has left the open to attachments that are gone by now, so that detach was the last.
+
+        Only a detach with an attachment's exact connector can tell its own attachment from the others.
+        """
+        is_detached = any(mark.is_detach and mark.node == node and not self._has_expired(mark) for mark in self.marks)
+        return is_detached and self.is_abandoned(node)
+
     def obsolete_marks(self) -> list[Mark]:
         return [mark for mark in self.marks if self._is_obsolete(mark)]
 

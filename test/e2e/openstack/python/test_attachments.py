@@ -90,6 +90,7 @@ class Attachments(CinderTest):
         self.driver.initialize_connection(volume, connector)
         self.driver.terminate_connection(volume, connector)
         with connect(attachment) as guest:
+            self.driver.get_volume_stats(refresh=True)
             guest.write(b"alive")
 
     def test_a_detach_waits_for_an_attachment_that_is_being_recorded(self):
@@ -198,7 +199,6 @@ class Attachments(CinderTest):
             self.driver.terminate_connection(volume, each.connector)
         for each in attachments:
             each.destroy()
-        self.driver.get_volume_stats(refresh=True)
         guest.write(b"alive")
         self.new_driver().initialize_connection(volume, {"host": "compute3"})
         self.assert_fenced(guest)
@@ -323,16 +323,15 @@ class Attachments(CinderTest):
         self.driver.terminate_connection(volume, None, force=True)
         self.assertEqual(open_nodes(volume), [])
 
-    def test_a_forced_detach_with_a_connector_fences_at_the_next_attachment(self):
+    def test_a_forced_detach_with_a_connector_fences_at_the_next_report(self):
         volume = self.create()
         attachment = self.attach(volume, "compute2")
         guest = connect(attachment)
         self.api.terminate_connection(self.context, self.reload(volume), {"host": "compute2"})
         self.api.detach(self.context, self.reload(volume), attachment.id)
         self.driver.get_volume_stats(refresh=True)
-        with connect(self.attach(volume, "compute2")) as next_guest:
-            self.assert_fenced(guest)
-            next_guest.write(b"alive")
+        self.assert_fenced(guest)
+        self.assertEqual(open_nodes(volume), [])
 
     def test_refuses_a_host_without_a_node(self):
         with self.assertRaisesRegex(exception.VolumeBackendAPIException, "elsewhere"):
