@@ -112,7 +112,7 @@ export interface NativeBinding {
   /** Sends a JSON command to the monitors. The slot's text is the reply. */
   monitorCommand(cluster: NativeCluster, slot: number, command: string): void;
   /** Returns a release of Ceph, such as `20.2.4`, or the empty string. */
-  libraryVersion(): string;
+  libradosVersion(): string;
   takeText(cluster: NativeCluster, slot: number): string;
   /** Must be called only after all other operations have completed. */
   close(cluster: NativeCluster, slot: number): void;

@@ -145,7 +145,7 @@ export class RadosClient {
     if (failure !== undefined) {
       await client.close();
       const { result, text: step } = failure;
-      const ofKey = step === 'connection' ? keyError(result, confFile, user, client.binding.libraryVersion()) : null;
+      const ofKey = step === 'connection' ? keyError(result, confFile, user, client.binding.libradosVersion()) : null;
       throw ofKey ?? connectError(result, step, user, confFile);
     }
     client.watch();

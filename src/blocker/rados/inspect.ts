@@ -48,7 +48,7 @@ export class RadosInspector {
     const { overall } = await monitorCommand<{ overall: Record<string, number> }>(this.client, { prefix: 'versions' });
     // Each key is a text such as "ceph version 20.2.4 (COMMIT) tentacle (stable)".
     const daemons = Object.keys(overall).map((text) => text.split(' ')[2] ?? text);
-    return { librados: loadBinding().libraryVersion(), daemons: [...new Set(daemons)] };
+    return { librados: loadBinding().libradosVersion(), daemons: [...new Set(daemons)] };
   }
 
   osdCount(): Promise<number> {

@@ -23,7 +23,7 @@ requireTools(CEPH_TOOLS)('a node whose key librados cannot parse', () => {
     ['keyring', `[client.admin]\n\tkey = ${AES256K_KEY}\n`],
     ['keyfile', AES256K_KEY],
   ] as const)('exits with the type of the key in its %s, and the version of librados', async ([setting, content], { skip }) => {
-    const version = loadBinding().libraryVersion();
+    const version = loadBinding().libradosVersion();
     expect(await run('rados', ['--version'])).toContain(`version ${version} `);
     skip(readsAes256k(version), 'this librados reads the type');
     await expect(startWith(setting, content)).rejects.toThrow(

@@ -953,9 +953,9 @@ napi_value dispose(napi_env env, napi_callback_info info) {
   return nullptr;
 }
 
-// libraryVersion(): the release of Ceph that the loaded librados belongs to, or the empty string. `rados_version` is the same in all
+// libradosVersion(): the release of Ceph that the loaded librados belongs to, or the empty string. `rados_version` is the same in all
 // releases, so this asks libceph-common, on which librados depends.
-napi_value library_version(napi_env env, napi_callback_info) {
+napi_value librados_version(napi_env env, napi_callback_info) {
   const auto version = reinterpret_cast<const char* (*)()>(dlsym(RTLD_DEFAULT, "_Z19ceph_version_to_strv"));
   napi_value value;
   napi_create_string_utf8(env, version == nullptr ? "" : version(), NAPI_AUTO_LENGTH, &value);
@@ -976,7 +976,7 @@ napi_value initialize(napi_env env, napi_value exports) {
       {"readKeys", nullptr, read_keys, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"changeKey", nullptr, change_key, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"monitorCommand", nullptr, monitor_command, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
-      {"libraryVersion", nullptr, library_version, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
+      {"libradosVersion", nullptr, librados_version, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"takeText", nullptr, take_text, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"close", nullptr, close, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"dispose", nullptr, dispose, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
