@@ -54,7 +54,7 @@ test('a short journal that has dirtied many bytes is checkpointed before a snaps
 });
 
 test('GC keeps what a split leaf refers to, frees superseded parts, and frees all after a removal', async () => {
-  const fixture = new ScopedFixture(5);
+  const fixture = new ScopedFixture();
   const id = fixture.create('disk');
   const blocks = every(4, 256);
   await fixture.fill(id, blocks);

@@ -11,7 +11,7 @@ import { Channel, memoryPorts } from '../../src/rpc/index.ts';
 describe.each(['full scan', 'scoped cycle'])('a %s', (kind) => {
   /** Block 0 belongs to a snapshot that the process learns of only by a barrier. Block 1 is garbage. */
   async function collect(copied: () => Promise<void>) {
-    const fixture = new ScopedFixture(LATEST_LEVEL);
+    const fixture = new ScopedFixture();
     const { registry } = fixture.registry;
     const disk = fixture.create('disk');
     await fixture.fill(disk, [0], 'kept');

@@ -1,9 +1,7 @@
 /** Which clients get an error after a disk has lost writes. */
 import { afterEach, expect, test } from 'vitest';
-import type { Cluster } from '../../chaos/sim/ownership/cluster.ts';
 import { flush } from '../../chaos/sim/ownership/io.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
-import { LATEST_LEVEL } from '../../src/registry/levels.ts';
 import { attach, cluster, ownedByA } from './ownership-support.ts';
 
 afterEach(() => {
@@ -11,10 +9,6 @@ afterEach(() => {
 });
 
 const lost = { code: 'io-error', message: expect.stringMatching(/disk lost writes/) };
-
-function upgrade(of: Cluster): void {
-  for (let level = 2; level <= LATEST_LEVEL; level++) of.apply({ type: 'raiseLevel', level });
-}
 
 /** At its next takeover, the node's store detects that the previous owner lost writes. */
 function findsLoss(node: string): void {
@@ -35,7 +29,7 @@ function ownerDies(): void {
 }
 
 test('each attached client on any node gets one flush error, and later clients get none', async () => {
-  upgrade(await ownedByA());
+  await ownedByA();
   const clients = [await attach('b'), await attach('b'), await attach('c')];
   ownerDies();
   for (const client of clients) {
@@ -47,7 +41,7 @@ test('each attached client on any node gets one flush error, and later clients g
 });
 
 test('the next client to attach gets the error if none was attached', async () => {
-  upgrade(await ownedByA());
+  await ownedByA();
   ownerDies();
   const next = await attach('c');
   await expect(cluster.until(flush(next))).rejects.toMatchObject(lost);
@@ -56,7 +50,7 @@ test('the next client to attach gets the error if none was attached', async () =
 });
 
 test('only the flushing client gets the error while an older node is in the cluster', async () => {
-  await ownedByA();
+  await ownedByA(undefined, 2);
   const client = await attach('b');
   ownerDies();
   await cluster.until(flush(client));

@@ -167,7 +167,6 @@ test('a volume opened for an operation is closed afterwards, unless it is in use
 
 // Counterexample: the exporting node crashes before it sets the label, and nothing removes the snapshot.
 test('the snapshot of an export has its label from the start', async () => {
-  cluster.raiseLevel();
   const taken = cluster.node('a').volumes.snapshot(volumeId(), 's', undefined, undefined, { exporter: 'b' });
   expect((await cluster.until(taken)).labels).toEqual({ 'archipelago/export': 'b' });
 });

@@ -6,14 +6,14 @@ import type { Volume } from '../../src/volume/volume.ts';
 /** The cluster of the current test. */
 export let cluster: Cluster;
 
-export function startCluster(nodes: readonly string[]): Cluster {
-  cluster = new Cluster(nodes);
+export function startCluster(nodes: readonly string[], level?: number): Cluster {
+  cluster = new Cluster(nodes, { level });
   return cluster;
 }
 
 /** Node a owns the volume 'v' of eight blocks. */
-export async function ownedByA(nodes = ['a', 'b', 'c']): Promise<Cluster> {
-  startCluster(nodes);
+export async function ownedByA(nodes = ['a', 'b', 'c'], level?: number): Promise<Cluster> {
+  startCluster(nodes, level);
   const { id } = cluster.create('v', 8);
   await cluster.until(cluster.node('a').volumes.own(id));
   return cluster;

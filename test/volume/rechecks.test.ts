@@ -59,7 +59,6 @@ test.each([
 
 test('an owner that detects lost writes releases the volume before serving it', async () => {
   await ownedByA();
-  cluster.raiseLevel();
   const b = await attach('b');
   const takeovers = takeoversOfB();
   const { store } = cluster.node('b');

@@ -96,6 +96,8 @@ export class Node {
 
 export interface ClusterOptions {
   readonly seed?: number;
+  /** Defaults to the latest. */
+  readonly level?: number | undefined;
   readonly fence?: Fence;
   readonly mergeRateLimiter?: MergeRateLimiter;
   /** Called at each start of a node's processes, before they receive any registry state. */
@@ -127,6 +129,7 @@ export class Cluster {
       }
     });
     for (const name of names) this.startNode(name);
+    this.raiseLevel(options.level);
   }
 
   node(name: string): Node {
@@ -211,9 +214,8 @@ export class Cluster {
     node.begin(this.apply({ type: 'reviveNode', node: name, livenessEpoch }).livenessEpoch);
   }
 
-  /** Raises the feature level to the latest. */
-  raiseLevel(): void {
-    while (this.registry.level < LATEST_LEVEL) this.apply({ type: 'raiseLevel', level: this.registry.level + 1 });
+  raiseLevel(level = LATEST_LEVEL): void {
+    while (this.registry.level < level) this.apply({ type: 'raiseLevel', level: this.registry.level + 1 });
   }
 
   /** Returns the encoded result. */

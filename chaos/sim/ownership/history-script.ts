@@ -30,6 +30,8 @@ export interface HistoryScriptOptions {
   readonly bug: HistoryBug | null;
   readonly fence: Fence;
   readonly merges: boolean;
+  /** Defaults to the latest. */
+  readonly level?: number | undefined;
 }
 
 export interface Place {
@@ -43,18 +45,21 @@ export class HistoryScript {
   private readonly devices = new Map<string, Device>();
   private readonly pending = new Map<Promise<void>, string>();
   private readonly writesToHold = new Set<string>();
+  private readonly removalsToHold = new Set<string>();
   private readonly isolated = new Set<string>();
   /** Delays the results of a node's seal checks. */
   private readonly sealDelays = new Map<string, Promise<void>>();
   private readonly walks: (() => void)[] = [];
 
-  constructor({ bug, fence, merges }: HistoryScriptOptions) {
+  constructor({ bug, fence, merges, level }: HistoryScriptOptions) {
     const pause = () => new Promise<void>((resolve) => this.walks.push(resolve));
     this.cluster = new Cluster(['a', 'b', 'c'], {
       fence,
+      level,
       ...(merges && { mergeRateLimiter: { take: () => Promise.resolve(), pause } }),
       started: (node) => {
         node.store.atOnce = 0;
+        node.store.reopens = 0;
         this.ledger.watch(node);
         watchServed(node, ({ map }) => this.watchStore(node, map));
         bug?.plant(node);
@@ -124,6 +129,13 @@ export class HistoryScript {
   /** Submits a write and keeps its first store operation in flight. */
   async submitHeld(at: string, write: number, place: Place = {}): Promise<void> {
     this.hold(at, 1);
+    void this.submit(at, write, place);
+    await this.rest();
+  }
+
+  /** Like `submitHeld`, but holds the write to the block object. The mark of its region completes before that. */
+  async submitHeldOverwrite(at: string, write: number, place: Place = {}): Promise<void> {
+    this.holdWrites(at);
     void this.submit(at, write, place);
     await this.rest();
   }
@@ -239,7 +251,6 @@ export class HistoryScript {
    * all others zeros.
    */
   async revert(name: string, content: readonly (readonly [Place, number])[]): Promise<void> {
-    this.cluster.raiseLevel();
     await this.settle(revertVolume(this.access(), 'v', name));
     this.ledger.reset();
     for (const [place, write] of content) this.ledger.holds(placeOf(this.volume.id, sectorNumber(place)), write);
@@ -329,6 +340,11 @@ export class HistoryScript {
     this.writesToHold.add(name);
   }
 
+  /** Keeps the node's next removal of a block object in flight. */
+  holdRemoval(name: string): void {
+    this.removalsToHold.add(name);
+  }
+
   private watchStore(node: Node, map: OpenMap): void {
     wrap(map.store, 'isUnsealed', (isUnsealed) => () => {
       const delay = this.sealDelays.get(node.name);
@@ -339,6 +355,10 @@ export class HistoryScript {
       wrap(made, 'write', (write) => (offset, data, waiter) => {
         if (this.writesToHold.delete(node.name)) node.store.holding = 1;
         return write(offset, data, waiter);
+      });
+      wrap(made, 'remove', (remove) => (waiter) => {
+        if (this.removalsToHold.delete(node.name)) node.store.holding = 1;
+        return remove(waiter);
       });
       return made;
     });

@@ -163,7 +163,7 @@ export class SimObject implements WritableBlockObject {
    */
   private onFile(by: (file: SimFile) => void, changes: boolean): () => ArchipelagoError | null {
     const { volume } = this;
-    if (volume !== null && this.store.prng.chance(0.1)) volume.descriptors.delete(this.name);
+    if (volume !== null && this.store.prng.chance(this.store.reopens)) volume.descriptors.delete(this.name);
     const open = this.guards ? undefined : volume?.descriptors.get(this.name);
     return () => {
       const file = open ?? this.file();

@@ -46,6 +46,8 @@ export class SimStore implements SteppedStore {
   readonly faults: SimFaults = { noSpace: 0, ioError: 0, syncError: 0 };
   /** The probability that an operation completes synchronously. */
   atOnce = 0.3;
+  /** The probability that an owner has closed an object's descriptor before it uses the object again. */
+  reopens = 0.1;
   dead = false;
   tearableSyncs = 0;
   private readonly inFlightOperations: Operation[] = [];

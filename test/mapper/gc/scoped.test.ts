@@ -7,8 +7,8 @@ import { expectRefusal, NOON } from '../../registry/harness.ts';
 import { aged, partial } from '../core/support.ts';
 
 /** Volume `base` with blocks 0 and 1 in generation 1, and its snapshot. */
-async function family(level = 4) {
-  const fixture = new ScopedFixture(level);
+async function family(level?: number) {
+  const fixture = new ScopedFixture(undefined, level);
   const base = fixture.create('base');
   return { fixture, base, snapshot: await fixture.fill(base, [0, 1], 'first') };
 }
@@ -106,7 +106,7 @@ it('keeps the base of a partial block, and what only a journal mentions', async 
 });
 
 it('frees a source with the last snapshot that reads a unit from it', async () => {
-  const fixture = new ScopedFixture(5);
+  const fixture = new ScopedFixture();
   const disk = fixture.create('disk');
   await fixture.open(disk);
   await fixture.write(disk, 0);

@@ -15,7 +15,6 @@ const CHANGES = [['forged', '\0']] as const;
 async function createTable(store: BlockStore, between?: (id: VolumeId) => Uint8Array) {
   const fixture = new GcFixture(store);
   const { registry } = fixture;
-  for (const level of [2, 3]) registry.do({ type: 'raiseLevel', level });
   const { id } = registry.do({ type: 'createTable', createdAt: '2026-01-31T00:00:00.000Z' });
   const open = async (epoch: Epoch, generation: Generation) =>
     OpenTable.open({

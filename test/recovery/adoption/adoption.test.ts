@@ -45,14 +45,10 @@ const ENTRY = { key: Buffer.from('key'), value: Buffer.from('value'), blocks: []
 
 class Lost {
   readonly localBases = backupPartsInMemory();
-  readonly harness = new GcFixture();
+  readonly harness = new GcFixture(undefined, 3);
   readonly store = this.harness.store as NodeStore;
   readonly here = new RegistryHarness();
   beforeCommand: () => unknown = () => undefined;
-
-  constructor() {
-    this.harness.registry.do({ type: 'raiseLevel', level: 3 });
-  }
 
   async copy(): Promise<BackupOrigin> {
     const origin = { clusterId: CLUSTER, incarnation: 0, index: 1, term: 1, savedAt: '2026-01-31T12:00:00.000Z' };

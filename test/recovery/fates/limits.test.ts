@@ -6,12 +6,9 @@ import { SETTING_MERGES } from '../../../src/recovery/fates/merge-rules.ts';
 
 /** Returns a registry whose only volume has this IOPS limit, or one of the first feature level for null. */
 function limitedTo(iops: number | null) {
-  const cluster = new Cluster(['a']);
+  const cluster = new Cluster(['a'], { ...(iops === null && { level: 1 }) });
   const { id } = cluster.create('v', 1);
-  if (iops !== null) {
-    cluster.raiseLevel();
-    cluster.apply({ type: 'limit', id, iops, bandwidth: null, burstSeconds: null });
-  }
+  if (iops !== null) cluster.apply({ type: 'limit', id, iops, bandwidth: null, burstSeconds: null });
   return cluster.registry;
 }
 

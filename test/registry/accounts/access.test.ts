@@ -11,7 +11,7 @@ const grant = (client: string, fields = {}, id = volumeId()) =>
   });
 
 test('a volume has at most 64 grants, and one for each client', async () => {
-  (await ownedByA()).raiseLevel();
+  await ownedByA();
   for (let number = 0; number < 64; number++) grant(`host${number}`);
   expect(() => grant('another')).toThrow('maximum of 64');
   const { access } = grant('host0', { readOnly: true });
@@ -19,7 +19,7 @@ test('a volume has at most 64 grants, and one for each client', async () => {
 });
 
 test('snapshots and adopted volumes inherit no grant, and a grant on a snapshot is read-only', async () => {
-  (await ownedByA()).raiseLevel();
+  await ownedByA();
   expect(adoptedRecord(grant('host'), 4)).not.toHaveProperty('access');
   const { id, access } = await cluster.until(cluster.node('a').volumes.snapshot(volumeId(), 's'));
   expect(access).toBeUndefined();

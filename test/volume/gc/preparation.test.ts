@@ -11,7 +11,7 @@ const NOON = '2026-01-31T12:00:00.000Z';
 let a: Device;
 
 beforeEach(async () => {
-  startCluster(['a', 'b', 'c']).raiseLevel();
+  startCluster(['a', 'b', 'c']);
   cluster.create('v', 8);
   a = await attach('a');
   await cluster.until(write(a, 0, 9, 8 * BLOCK_BYTES));

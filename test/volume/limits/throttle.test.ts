@@ -39,7 +39,7 @@ function openBrieflyAtA(): void {
   cluster.apply({ type: 'close', id: volumeId(), node: 'a' });
 }
 
-beforeEach(async () => (await ownedByA()).raiseLevel());
+beforeEach(() => ownedByA());
 afterEach(() => {
   vi.restoreAllMocks();
   expect(cluster.internalErrors).toEqual([]);

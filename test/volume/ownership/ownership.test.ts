@@ -149,6 +149,7 @@ test('the next owner receives objects unsynced during the preparation, but none 
   await cluster.turns(50, 5000);
   await expect(first).rejects.toMatchObject({ code: 'unavailable' });
   back.slow = null;
+  await cluster.until(flush(a));
   const second = handOver('a', 'b');
   await cluster.turns(50);
   await cluster.until(write(a, 2 * BLOCK_BYTES, 1));
@@ -563,12 +564,15 @@ test('shrunk space left on a full store is dropped once there is free space', as
   expect(await cluster.until(read(b, 4 * BLOCK_BYTES, BLOCK_BYTES))).toBe(0);
 });
 
-test('a volume is removed only without attached clients, and later I/O fails at once', async () => {
-  await ownedByA();
+test.each([
+  ['leaves its log to the scoped GC cycle', undefined, 1],
+  ['loses its log if it is from before level 4', 3, 0],
+])('a volume is removed only without attached clients, fails later I/O at once, and %s', async (_, level, logs) => {
+  (await ownedByA(undefined, level)).raiseLevel();
   const b = await attach('b');
   const { volumes } = cluster.node('a');
   await expect(cluster.until(volumes.removeVolume(volumeId()))).rejects.toMatchObject({ code: 'in-use' });
-  await cluster.until(write(b, 0, 1));
+  await cluster.until(read(b, 0));
   await b.close();
   await cluster.turns(20);
   const a = await attach('a');
@@ -576,7 +580,7 @@ test('a volume is removed only without attached clients, and later I/O fails at 
   await expect(cluster.until(volumes.removeVolume(id))).rejects.toMatchObject({ code: 'in-use' });
   await a.close();
   await cluster.until(volumes.removeVolume(id));
-  expect(cluster.disk.logs.size).toBe(0);
+  expect(cluster.disk.logs.size).toBe(logs);
   await expect(cluster.until(write(a, 0, 1))).rejects.toMatchObject({ code: 'not-found' });
 });
 

@@ -11,7 +11,6 @@ import { attach, cluster, ownedByA, volumeId } from '../ownership-support.ts';
 test('an owner with a lease gives up a sealed volume at its next mark, and no I/O fails', async () => {
   const script = new HistoryScript({ bug: null, fence: 'guard', merges: false });
   await script.begin();
-  script.cluster.raiseLevel();
   await script.leave('b');
   // The next ownership starts with no hot region.
   await script.settle(script.node('a').volumes.release(script.volume.id));
@@ -26,7 +25,7 @@ test('an owner with a lease gives up a sealed volume at its next mark, and no I/
 
 /** `writeSealed` writes while the log is sealed for the given number of ownerships. `cool` leaves no region hot. */
 async function sealableVolume() {
-  (await ownedByA()).raiseLevel();
+  await ownedByA();
   const { store, volumes } = cluster.node('a');
   let sealedBelow = 0;
   wrap(store, 'takeOver', (takeOver) => async (volume, epoch, ...rest) => {
@@ -71,7 +70,6 @@ test('a repaired seal needs no takeover, and earlier takeovers do not count agai
 test('a sealed owner without a lease does not start a write', async () => {
   const script = new HistoryScript({ bug: null, fence: 'guard', merges: false });
   await script.begin();
-  script.cluster.raiseLevel();
   await script.leave('b');
   await script.isolate('a');
   script.expire('a');

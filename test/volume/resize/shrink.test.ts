@@ -20,7 +20,7 @@ const resize = (sizeBytes: number, node = 'a') => volumesOf(node).resize(volumeI
 const isPending = () => cluster.record('v').zeroFromBytes !== null;
 
 beforeEach(async () => {
-  startCluster(['a', 'b']).raiseLevel();
+  startCluster(['a', 'b']);
   cluster.create('v', BLOCKS);
   a = await attach('a');
   await cluster.until(write(a, 0, 9, FULL_BYTES));

@@ -49,7 +49,7 @@ async function expectNoTrace(): Promise<void> {
 }
 
 beforeEach(async () => {
-  startCluster(['a', 'b', 'c']).raiseLevel();
+  startCluster(['a', 'b', 'c']);
   for (const [name, node] of Object.entries({ x: 'a', y: 'b' })) {
     cluster.create(name, 2);
     await cluster.until(write(await attach(name, node), 0, 1));

@@ -57,7 +57,7 @@ export const FENCE_BUGS = {
   logIsNotSealed: {
     name: 'log-is-not-sealed',
     mistake: 'the new owner continues a log that the previous owner can still write',
-    caughtBy: 'stale-writes',
+    caughtBy: 'corrupt',
     plant(node) {
       wrap(node.store, 'takeOver', (takeOver) => async (volume, epoch, clean) => {
         const former = [...(node.store.disk.logs.get(volume)?.values() ?? [])].map(

@@ -29,7 +29,9 @@ export const HANDOVER_HISTORIES: readonly History[] = [
     rule: 'a handover waits for in-flight I/O',
     bug: DRAIN_BUGS.doesNotDrain,
     async run(script) {
-      await script.submitHeld('a', 1);
+      // The first write marks the region, so that the second one starts with the creation of its object.
+      await script.write('a', 1, { block: 1 });
+      await script.submitHeld('a', 2);
       const moved = script.handOver('a', 'b');
       // Awaited at the end.
       moved.catch(() => undefined);
@@ -86,7 +88,6 @@ export const HANDOVER_HISTORIES: readonly History[] = [
       await script.leave('b');
       // A applies all registry changes late.
       script.node('a').behind = [];
-      script.cluster.raiseLevel();
       const { id, epoch } = script.volume;
       const { id: snapshotId } = script.cluster.record('s');
       const revert = async () => script.cluster.apply({ type: 'revert', id, epoch, snapshotId });

@@ -6,12 +6,13 @@ export const LEASE_HISTORIES: readonly History[] = [
   {
     rule: 'the owner rechecks its lease after the store completes an I/O',
     bug: LEASE_BUGS.answersWithoutLease,
+    fence: 'copy',
     async run(script) {
-      script.hold('a');
-      void script.submit('a', 1);
-      await script.rest();
+      await script.write('a', 1);
+      await script.submitHeldOverwrite('a', 2);
       await script.takeover('a', 'b');
-      // The write lands, with no record in the journal that B has read. A then gets the completion.
+      // B fences the object by replacing it with a copy. The write lands in the original, and A gets the completion.
+      await script.read('b');
       await script.land('a');
       await script.read('b');
     },
@@ -32,7 +33,7 @@ export const LEASE_HISTORIES: readonly History[] = [
     fence: 'copy',
     async run(script) {
       await script.write('a', 1);
-      await script.submitHeld('a', 2);
+      await script.submitHeldOverwrite('a', 2);
       await script.takeover('a', 'b');
       // B fences the object by replacing it with a copy.
       await script.read('b');
@@ -154,11 +155,10 @@ export const LEASE_HISTORIES: readonly History[] = [
       const [a, b] = [script.node('a'), script.node('b')];
       cluster.apply({ type: 'lock', id, node: 'a', livenessEpoch: a.livenessEpoch });
       Object.assign(a.lease, { deadlineMs: a.clock.nowMs() + 500 });
-      // A cannot release the volume.
-      a.store.faults.noSpace = 1;
+      // A cannot release the volume, because its store stalls.
+      script.hold('a');
       cluster.apply({ type: 'revoke', id, holder: 'a' });
       await script.rest();
-      a.store.faults.noSpace = 0;
       cluster.apply({ type: 'lock', id, node: 'b', livenessEpoch: b.livenessEpoch });
       cluster.apply({ type: 'revoke', id, holder: 'b' });
       await script.pass(1000);

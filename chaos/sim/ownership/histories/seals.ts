@@ -50,7 +50,6 @@ function stoppedBy(
     rule,
     bug,
     async run(script) {
-      script.cluster.raiseLevel();
       await script.leave('b');
       await prepare(script);
       await script.isolate('a');
@@ -86,7 +85,6 @@ function completedByLeader(
     rule: `the leader completes an interrupted ${what}`,
     bug: leftUnsealed(name, what),
     async run(script) {
-      script.cluster.raiseLevel();
       await script.leave('b');
       await script.lead('b');
       prepare(script);
@@ -106,7 +104,6 @@ export const SEAL_HISTORIES: readonly History[] = [
     rule: 'an owner without a lease serves while its log is unsealed',
     bug: SEAL_BUGS.stallsWithoutLease,
     async run(script) {
-      script.cluster.raiseLevel();
       await script.isolate('a');
       await script.write('a', 1);
       await script.flush('a');
@@ -123,7 +120,6 @@ export const SEAL_HISTORIES: readonly History[] = [
     rule: 'an owner without a lease stops when a takeover has sealed its log',
     bug: SEAL_BUGS.ignoresSeal,
     async run(script) {
-      script.cluster.raiseLevel();
       await script.isolate('a');
       await script.write('a', 1);
       script.expire('a');
@@ -137,7 +133,6 @@ export const SEAL_HISTORIES: readonly History[] = [
     rule: 'a seal check covers only I/O that completed before it started',
     bug: SEAL_BUGS.checksSealEarly,
     async run(script) {
-      script.cluster.raiseLevel();
       await script.isolate('a');
       const deliver = script.delaySealChecks('a');
       void script.submitRead('a');
@@ -154,7 +149,6 @@ export const SEAL_HISTORIES: readonly History[] = [
     rule: 'a takeover that outlasts the lease gives no right to serve by the seal',
     bug: SEAL_BUGS.trustsLateTakeover,
     async run(script) {
-      script.cluster.raiseLevel();
       await script.leave('b');
       await script.write('a', 1);
       await script.flush('a');
@@ -177,6 +171,7 @@ export const SEAL_HISTORIES: readonly History[] = [
   {
     rule: 'below level 4 only the lease counts',
     bug: SEAL_BUGS.trustsSealAtLevel3,
+    level: 3,
     async run(script) {
       await script.leave('b');
       await script.isolate('a');
@@ -192,7 +187,6 @@ export const SEAL_HISTORIES: readonly History[] = [
     rule: 'the lock of an unresponsive owner is broken only after the seal',
     bug: SEAL_BUGS.sealsAfterCommit,
     async run(script) {
-      script.cluster.raiseLevel();
       await script.leave('b');
       lockAtA(script);
       await script.isolate('a');
@@ -254,7 +248,6 @@ export const SEAL_HISTORIES: readonly History[] = [
     rule: 'a volume that could not be opened admits no I/O during its removal',
     bug: SEAL_BUGS.opensDuringRemoval,
     async run(script) {
-      script.cluster.raiseLevel();
       for (const name of ['a', 'b']) await script.leave(name);
       const node = script.node('a');
       await script.settle(node.volumes.release(script.volume.id));

@@ -51,8 +51,6 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     rule: 'the new owner seals the log before it reads it',
     bug: FENCE_BUGS.readsBeforeSealing,
     async run(script) {
-      // Below level 4, A would start no write without a lease.
-      script.cluster.raiseLevel();
       await script.write('a', 1);
       // A's lease expires, and its process keeps running.
       await script.isolate('a');
@@ -213,9 +211,10 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     bug: DRAIN_BUGS.removesLate,
     async run(script) {
       await script.write('a', 1);
+      script.holdRemoval('a');
       await script.settle(script.trim('a', 0));
       await script.write('a', 2);
-      await script.rest();
+      await script.land('a');
       await script.read('a');
     },
   },
