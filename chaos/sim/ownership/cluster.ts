@@ -214,7 +214,7 @@ export class Cluster {
     node.begin(this.apply({ type: 'reviveNode', node: name, livenessEpoch }).livenessEpoch);
   }
 
-  raiseLevel(level = LATEST_LEVEL): void {
+  raiseLevel(level: number = LATEST_LEVEL): void {
     while (this.registry.level < level) this.apply({ type: 'raiseLevel', level: this.registry.level + 1 });
   }
 
