@@ -1,7 +1,6 @@
 /** The OpenStack drivers from their wheel, with the real Cinder, os-brick, glance_store and Nova, on three nodes. */
-import { expect } from 'vitest';
+import { expect, it } from 'vitest';
 import { requireTools } from '../../support/tools.ts';
-import { daemonTest } from '../support/daemon-test.ts';
 import { OPENSTACK_TOOLS, runWithOpenStack } from '../support/openstack.ts';
 
 const SCRIPT = `
@@ -11,7 +10,7 @@ python3 -W ignore . discover || { grep -E ' (ERROR|WARNING) (archipelago|oslo_me
 `;
 
 requireTools([...OPENSTACK_TOOLS, 'openstack'])('the OpenStack drivers', () => {
-  daemonTest('pass their Python tests', async () => {
+  it('pass their Python tests', { timeout: 20 * 60_000 }, async () => {
     const { status, stdout, stderr } = await runWithOpenStack('openstack', SCRIPT);
     expect(status, stdout + stderr).toBe(0);
   });

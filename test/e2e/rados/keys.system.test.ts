@@ -22,14 +22,17 @@ requireTools(CEPH_TOOLS)('a node whose key librados cannot parse', () => {
   it.for([
     ['keyring', `[client.admin]\n\tkey = ${AES256K_KEY}\n`],
     ['keyfile', AES256K_KEY],
-  ] as const)('exits with the type of the key in its %s, and the version of librados', async ([setting, content], { skip }) => {
-    const version = loadBinding().libradosVersion();
-    expect(await run('rados', ['--version'])).toContain(`version ${version} `);
-    skip(readsAes256k(version), 'this librados reads the type');
-    await expect(startWith(setting, content)).rejects.toThrow(
-      new RegExp(`type aes256k, which this host's librados ${version} cannot read.*install librados 19`, 's'),
-    );
-  });
+  ] as const)(
+    'exits with the type of the key in its %s, and the version of librados',
+    async ([setting, content], { skip }) => {
+      const version = loadBinding().libradosVersion();
+      expect(await run('rados', ['--version'])).toContain(`version ${version} `);
+      skip(readsAes256k(version), 'this librados reads the type');
+      await expect(startWith(setting, content)).rejects.toThrow(
+        new RegExp(`type aes256k, which this host's librados ${version} cannot read.*install librados 19`, 's'),
+      );
+    },
+  );
 
   it('exits with the path of a damaged keyring', async () => {
     await expect(startWith('keyring', `[client.admin]\n\tkey = ${AES_KEY.slice(0, 20)}\n`)).rejects.toThrow(
