@@ -205,8 +205,9 @@ class Connections:
                 if node is None:
                     self._remove_marks(entry, opens.obsolete_marks())
                     return
-                close = self._fence if reading.opens.has_unfinished_detach(node) else self._close_unused
-                if close(reading, node):
+                if reading.opens.has_unfinished_detach(node):
+                    self._fence(reading, node)
+                elif self._close_unused(reading, node):
                     LOG.info("Closed the abandoned open of volume %s at node %s", volume.id, node)
                 kept.add(node)
 
