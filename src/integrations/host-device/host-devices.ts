@@ -16,7 +16,7 @@ import { hasItsDevice, whilePinned } from './identity.ts';
 import { removeMountCopies } from './mount-copies.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
-import { tryRunUntil } from './programs.ts';
+import { tryRunFor } from './programs.ts';
 import { attachReadOnlyView, detachReadOnlyView, refuseUsedView } from './read-only-view.ts';
 import {
   type DeviceRecord,
@@ -289,7 +289,7 @@ class HelperDevices implements HostDevices {
   private async openOnce(id: string): Promise<void> {
     const record = await readRecord(this.directory, id);
     if (record?.driver !== 'nbd' || !(await this.hasItsDevice(record))) return;
-    await tryRunUntil(AbortSignal.timeout(FREE_TIMEOUT_MS), 'blockdev', '--getsize64', record.device);
+    await tryRunFor(FREE_TIMEOUT_MS, 'blockdev', '--getsize64', record.device);
   }
 
   /** Starts the successor of a dead helper, which adopts an NBD device and replaces a loop device. */

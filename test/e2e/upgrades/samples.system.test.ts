@@ -44,6 +44,7 @@ async function hashAt(uri: string): Promise<string> {
 async function hashObject(cluster: Cluster, path: string, credentials = CREDENTIALS): Promise<string> {
   const origin = gatewayOrigins(cluster)[0];
   const response = await eventually(`the gateway serves ${path}`, async () => {
+    // The gateway may not be listening yet.
     const session = await fetch(`${origin}/auth/v1.0`, { headers: credentials }).catch(() => null);
     const headers = { 'x-auth-token': session?.headers.get('x-auth-token') ?? '' };
     const object = session?.ok ? await fetch(`${origin}/v1/AUTH_demo/${path}`, { headers }) : null;
@@ -108,8 +109,11 @@ requireTools(['tar'])('the data of a release', () => {
       await cluster.json('cluster', 'restore', join(RELEASES, sample, 'registry.backup'), '--config', config);
       await cluster.start('n4');
       const uri = (name: string) => `nbd+unix:///${name}?socket=${directory}/nbd.sock`;
+      // The node may not be listening yet.
+      // The node may not be listening yet.
+      const tryHash = (name: string) => hashAt(uri(name)).catch(() => null);
       for (const [checksum, name] of checksums(sample, 'volumes'))
-        expect(await eventually(`${name} is served`, () => hashAt(uri(name!)).catch(() => null)), name).toBe(checksum);
+        expect(await eventually(`${name} is served`, () => tryHash(name!)), name).toBe(checksum);
     });
 
     /** The registry or node.toml of these samples has absolute paths. */
