@@ -110,7 +110,6 @@ requireTools(['tar'])('the data of a release', () => {
       await cluster.start('n4');
       const uri = (name: string) => `nbd+unix:///${name}?socket=${directory}/nbd.sock`;
       // The node may not be listening yet.
-      // The node may not be listening yet.
       const tryHash = (name: string) => hashAt(uri(name)).catch(() => null);
       for (const [checksum, name] of checksums(sample, 'volumes'))
         expect(await eventually(`${name} is served`, () => tryHash(name!)), name).toBe(checksum);
