@@ -11,7 +11,10 @@ our $DIRECTORY;
 sub mon_cmd {
     my ($vmid, $command, %arguments) = @_;
     delete $arguments{timeout};
-    my $socket = IO::Socket::UNIX->new(Peer => "$DIRECTORY/$vmid.qmp") // die "VM $vmid is not running\n";
+    my $socket = IO::Socket::UNIX->new(Peer => "$DIRECTORY/$vmid.qmp");
+    # The hosts of all tests share /proc, so the plugin also finds the VMs of others. Those use no disk of this host.
+    return [] if !$socket && $command eq 'query-named-block-nodes';
+    die "VM $vmid is not running\n" if !$socket;
     print {$socket} encode_json({ execute => 'qmp_capabilities' });
     print {$socket} encode_json({ execute => $command, arguments => \%arguments, id => 1 });
     while (my $line = <$socket>) {
