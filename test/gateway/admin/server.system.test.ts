@@ -230,6 +230,7 @@ describe('probes, metrics and the OpenAPI document', () => {
     expect(json.paths['/v1/volumes/{name}/check'].post.requestBody).toBeUndefined();
     expect(json.paths['/v1/volumes/{name}'].get.parameters).toMatchObject([
       { name: 'name', in: 'path', required: true },
+      { name: 'revision', in: 'query', required: false },
     ]);
   });
 });
