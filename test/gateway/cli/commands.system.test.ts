@@ -78,7 +78,13 @@ describe('a command', () => {
       [{ name: 'd' }],
       'tier=fast',
     ],
-    ['volume info d@1', 'volumeInfo', { name: 'd@1' }, { name: 'd@1', origin: 'd' }, 'origin:     d'],
+    [
+      'volume info d@1',
+      'volumeInfo',
+      { name: 'd@1', query: { revision: false } },
+      { name: 'd@1', origin: 'd' },
+      'origin:     d',
+    ],
     [
       'volume resize d --size 20G',
       'resizeVolume',
