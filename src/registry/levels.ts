@@ -13,6 +13,8 @@ import { assert } from '../base/index.ts';
 const FIRST_VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0', '0.7.0', '0.8.0'] as const;
 
 export const FIRST_LEVEL = 1;
+/** The lowest level at which this program serves. A node raises an older cluster to it first. */
+export const FLOOR_LEVEL = 7;
 /** The highest level that this program supports. */
 export const LATEST_LEVEL = FIRST_VERSIONS.length;
 
