@@ -2,7 +2,7 @@
  * Measures the CPU time and the number of runs needed to detect each planted bug, from several base seeds on one
  * thread.
  */
-import { levelOfBug, replayCommand, runSeed, type Scenario, seedWith } from './scenario.ts';
+import { replayCommand, runSeed, type Scenario, seedWith } from './scenario.ts';
 
 /** One minute on two cores. A longer search counts as a miss. */
 const BUDGET_SECONDS = 120;
@@ -74,7 +74,7 @@ async function search(scenario: Scenario, bug: string, first: number): Promise<S
     seconds = (user + system) / 1e6;
     // An exception that no detector raised can come from a broken hook.
     if (failure === null || failure.detector === null) continue;
-    const without = await runSeed(scenario, seed, null, levelOfBug(scenario.bugs, bug));
+    const without = await runSeed(scenario, seed, null);
     if (without.failure !== null)
       throw new Error(
         `the seed also fails without ${bug}: ${without.failure.text}\nreplay: ` +

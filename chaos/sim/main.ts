@@ -8,8 +8,9 @@ import { parseArgs } from 'node:util';
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { type BugRow, lineOf, measureBug, TABLE_HEAD } from './bug-table.ts';
 import { FIRST_ENCRYPTED_SEED } from './encryption.ts';
+import { LOWEST_LEVEL } from './levels.ts';
 import { checkRecord, searchSeed } from './recorded-seeds.ts';
-import { levelOfBug, NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
+import { NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
 import { SCENARIOS, scenarioOf } from './scenarios.ts';
 import { runSeries } from './series.ts';
 
@@ -22,8 +23,8 @@ Runs the production code in a deterministic simulation with injected faults, and
   --scenario NAME  ${SCENARIOS.map(({ name }) => name).join(', ')}, or all (default: all, in rotation)
   --seeds N        run N seeds, starting at --seed (default: 1000, unless --seed, --minutes or --bug is given)
   --seed S         the first seed (default: 1); on its own, run only this seed
-  --level L        start at feature level L (default: mostly the latest, otherwise the previous one). Scenarios
-                   with objects need 3 or 4. Ignored by raft, fleet, volume-aged, file-aged, --bases and --record.
+  --level L        start at feature level L, from ${LOWEST_LEVEL} on (default: mostly the latest).
+                   Ignored by raft, fleet, the volume and file scenarios, --bases and --record.
   --encrypted      run only the seeds that have an encrypted store: every fifth from ${FIRST_ENCRYPTED_SEED} on
   --minutes M      stop after M minutes
   --threads T      run T seeds in parallel (default: 1, or 2 with --bug)
@@ -94,8 +95,8 @@ async function run(): Promise<number> {
     else console.error(`unknown bug ${bug}; see --list-bugs`);
     return 64;
   }
-  if (level !== undefined && !(Number.isInteger(level) && level >= 1 && level <= LATEST_LEVEL)) {
-    console.error(`--level must be from 1 to ${LATEST_LEVEL}`);
+  if (level !== undefined && !(Number.isInteger(level) && level >= LOWEST_LEVEL && level <= LATEST_LEVEL)) {
+    console.error(`--level must be from ${LOWEST_LEVEL} to ${LATEST_LEVEL}`);
     return 64;
   }
   if (values.record) return await recordSeeds(scenarios, bug);
@@ -212,11 +213,10 @@ async function report({ scenario, seed, failure }: Outcome, bug: string | null):
   console.log(failure.text);
   console.log(`replay: ${replayCommand(scenario, seed, bug, level)}`);
   if (bug === null) return failure.exit;
-  const controlLevel = level ?? levelOfBug(scenarioOf(scenario).bugs, bug);
-  const other = (await runSeed(scenarioOf(scenario), seed, null, controlLevel)).failure;
+  const other = (await runSeed(scenarioOf(scenario), seed, null, level)).failure;
   if (other !== null) {
     console.log(`and the same seed without ${bug} fails too: ${other.text}`);
-    console.log(`replay: ${replayCommand(scenario, seed, null, controlLevel)}`);
+    console.log(`replay: ${replayCommand(scenario, seed, null, level)}`);
     return 3;
   }
   console.log(`the same seed without ${bug} is clean`);

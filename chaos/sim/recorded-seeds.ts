@@ -8,10 +8,7 @@ import { type PlantedBug, replayCommand, runSeed, type Scenario, seedWith } from
  * Null if the recorded detector catches the bug at the recorded seed and that seed is clean without the bug. Otherwise
  * the cause and the remedy.
  */
-export async function checkRecord(
-  scenario: Scenario,
-  { name, seed, caughtBy, level }: PlantedBug,
-): Promise<string | null> {
+export async function checkRecord(scenario: Scenario, { name, seed, caughtBy }: PlantedBug): Promise<string | null> {
   const { failure } = await runSeed(scenario, seed, name);
   if (failure?.detector !== caughtBy) {
     return [
@@ -19,7 +16,7 @@ export async function checkRecord(
       `Search for a new seed: npm run sim -- --scenario ${scenario.name} --bug ${name} --record`,
     ].join('\n');
   }
-  return checkClean(scenario, seed, level);
+  return checkClean(scenario, seed);
 }
 
 export interface SeedSearch {
@@ -35,7 +32,7 @@ export interface SeedSearch {
  */
 export async function searchSeed(
   scenario: Scenario,
-  { name, caughtBy, level }: PlantedBug,
+  { name, caughtBy }: PlantedBug,
   first: number,
   count: number,
 ): Promise<SeedSearch> {
@@ -45,7 +42,7 @@ export async function searchSeed(
     const { failure } = await runSeed(scenario, seed, name);
     if (failure === null) continue;
     if (failure.detector === caughtBy) {
-      const problem = await checkClean(scenario, seed, level);
+      const problem = await checkClean(scenario, seed);
       if (problem !== null) throw new Error(problem);
       return { seed, others };
     }
@@ -54,10 +51,10 @@ export async function searchSeed(
   return { seed: null, others };
 }
 
-async function checkClean(scenario: Scenario, seed: number, level?: number): Promise<string | null> {
-  const { failure } = await runSeed(scenario, seed, null, level);
+async function checkClean(scenario: Scenario, seed: number): Promise<string | null> {
+  const { failure } = await runSeed(scenario, seed, null);
   return (
     failure &&
-    `Seed ${seed} fails without a planted bug: ${failure.text}\nReplay: ${replayCommand(scenario.name, seed, null, level)}`
+    `Seed ${seed} fails without a planted bug: ${failure.text}\nReplay: ${replayCommand(scenario.name, seed, null)}`
   );
 }

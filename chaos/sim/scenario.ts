@@ -32,8 +32,6 @@ export interface PlantedBug {
   readonly seed: number;
   /** The detector that must report the bug in that run; see `Failure.detector`. */
   readonly caughtBy: string;
-  /** The feature level at which its runs start, if later levels hide the bug or make it rare. */
-  readonly level?: number;
 }
 
 export interface Scenario {
@@ -54,11 +52,6 @@ export function seedWith({ canHave }: Scenario, from: number, bug: string): numb
   let seed = from;
   while (isEncryptedSeed(seed) || canHave?.(seed, bug) === false) seed++;
   return seed;
-}
-
-/** Returns the level that a planted bug needs, if any. A control run without the bug must have it too. */
-export function levelOfBug(bugs: readonly PlantedBug[], bug: string | null): number | undefined {
-  return bugs.find(({ name }) => name === bug)?.level;
 }
 
 /** Returns the command that replays a run. */
@@ -92,10 +85,10 @@ export interface Outcome {
 }
 
 export async function runSeed(
-  { name: scenario, bugs, run }: Scenario,
+  { name: scenario, run }: Scenario,
   seed: number,
   bug: string | null,
-  level = levelOfBug(bugs, bug),
+  level?: number,
 ): Promise<Outcome> {
   try {
     return { scenario, seed, report: await run(seed, bug, level), failure: null };

@@ -16,9 +16,9 @@ export function seedRange(first: number, count: number): number[] {
 }
 
 /** Runs one seed without a planted bug. A failure names the command that replays it. */
-export async function runClean(scenario: Scenario, seed: number, level?: number): Promise<Report> {
-  const { report, failure } = await runSeed(scenario, seed, null, level);
-  return report ?? expect.fail(`${failure?.text}\nReplay: ${replayCommand(scenario.name, seed, null, level)}`);
+export async function runClean(scenario: Scenario, seed: number): Promise<Report> {
+  const { report, failure } = await runSeed(scenario, seed, null);
+  return report ?? expect.fail(`${failure?.text}\nReplay: ${replayCommand(scenario.name, seed, null)}`);
 }
 
 /** Runs each seed without a planted bug, and sums the counters that `select` picks. */
@@ -35,10 +35,9 @@ export async function sumCleanRuns(
   return sums;
 }
 
-/** A seed that once found a fault at an older level needs that `level` to repeat its history. */
-export function itRunsClean(scenario: Scenario, seeds: readonly number[], level?: number): void {
+export function itRunsClean(scenario: Scenario, seeds: readonly number[]): void {
   it.each(seeds)('seed %i passes all checkers', async (seed) => {
-    expect((await runClean(scenario, seed, level)).totals.events).toBeGreaterThan(0);
+    expect((await runClean(scenario, seed)).totals.events).toBeGreaterThan(0);
   });
 }
 
@@ -63,13 +62,6 @@ export function itCatchesBugsAtRecordedSeeds(scenario: Scenario): void {
 export function itRunsFreshSeeds(scenario: Scenario, count: number): void {
   it(`${count} seeds from ARCHIPELAGO_TEST_SEED=${SEED} on pass all checkers`, SERIES, async () => {
     await sumCleanRuns(scenario, seedRange(SEED, count));
-  });
-}
-
-/** The data of an older release opens at its level, which no run draws by itself. */
-export function itRunsOlderLevels(scenario: Scenario, count: number, levels: readonly number[]): void {
-  it.each(levels)(`${count} fresh seeds pass all checkers from feature level %i`, SERIES, async (level) => {
-    for (const seed of seedRange(SEED, count)) await runClean(scenario, seed, level);
   });
 }
 

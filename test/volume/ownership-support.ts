@@ -1,19 +1,19 @@
 /** The cluster fixture for ownership tests. */
-import { Cluster, type Node } from '../../chaos/sim/ownership/cluster.ts';
+import { Cluster, type ClusterOptions, type Node } from '../../chaos/sim/ownership/cluster.ts';
 import type { VolumeId } from '../../src/base/index.ts';
 import type { Volume } from '../../src/volume/volume.ts';
 
 /** The cluster of the current test. */
 export let cluster: Cluster;
 
-export function startCluster(nodes: readonly string[], level?: number): Cluster {
-  cluster = new Cluster(nodes, { level });
+export function startCluster(nodes: readonly string[], options?: ClusterOptions): Cluster {
+  cluster = new Cluster(nodes, options);
   return cluster;
 }
 
 /** Node a owns the volume 'v' of eight blocks. */
-export async function ownedByA(nodes = ['a', 'b', 'c'], level?: number): Promise<Cluster> {
-  startCluster(nodes, level);
+export async function ownedByA(nodes = ['a', 'b', 'c']): Promise<Cluster> {
+  startCluster(nodes);
   const { id } = cluster.create('v', 8);
   await cluster.until(cluster.node('a').volumes.own(id));
   return cluster;

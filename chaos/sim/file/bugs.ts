@@ -42,7 +42,6 @@ export const BUGS: readonly FileBug[] = [
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
     seed: 30,
-    level: 4,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -72,7 +71,6 @@ export const BUGS: readonly FileBug[] = [
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
     seed: 9,
-    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -111,7 +109,6 @@ export const BUGS: readonly FileBug[] = [
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
     seed: 5,
-    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -142,7 +139,6 @@ export const BUGS: readonly FileBug[] = [
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
     seed: 362,
-    level: 4,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {
@@ -197,7 +193,6 @@ export const BUGS: readonly FileBug[] = [
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
     seed: 1659,
-    level: 4,
     caughtBy: 'snapshots-never-change',
     hooks: {
       map(map) {
@@ -211,7 +206,6 @@ export const BUGS: readonly FileBug[] = [
     losesWrites: true,
     mistake: 'a copied log is used although the page cache has dropped part of it',
     seed: 147,
-    level: 4,
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);

@@ -2,7 +2,7 @@
 
 import type { Scenario } from '../scenario.ts';
 import { drawAgedOptions } from '../volume/aged.ts';
-import { formatsAt, runVolumes } from '../volume/scenario.ts';
+import { runVolumes } from '../volume/scenario.ts';
 import type { SimulationOptions } from '../volume/setting.ts';
 import { FileBackend } from './backend.ts';
 import { AGED_BUGS, BUGS, type FileBug } from './bugs.ts';
@@ -29,14 +29,13 @@ function fileScenario(
       );
     },
 
-    run(seed, bugName, level) {
+    run(seed, bugName) {
       const bug = bugs.find(({ name }) => name === bugName);
       // A bug in the coverage of a flush shows only if the next flush comes before another write.
       const often = { flushes: seed % 2 === 0 ? 0 : 0.3, cutTakeovers: 0.1 };
       const disk = diskOf(seed);
       return runVolumes(seed, {
         ...often,
-        ...formatsAt(level),
         ...optionsOf(seed),
         ground: new FileBackend({ ...disk, plant: bug?.calls }),
         ...(disk.losesWrites && { faults: true }),

@@ -1,12 +1,10 @@
 /**
  * The model scenario for aged volumes: blocks with many sources meet the production merge policy, GC, reverts, shrinks,
- * objects, a full store and disasters. Half of the runs start at feature level 4.
+ * objects, a full store and disasters.
  */
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
-import { LEVEL_BEFORE_EXTENTS } from '../levels.ts';
 import { AGING_BUGS, AGING_OPERATIONS } from './operations/aging.ts';
 import { DISASTERS } from './operations/disasters.ts';
-import { MAINTENANCE, raiseLevel } from './operations/maintenance.ts';
+import { MAINTENANCE } from './operations/maintenance.ts';
 import { OBJECT_OPERATIONS } from './operations/objects.ts';
 import { STORE_FAULTS } from './operations/store-faults.ts';
 import { VOLUME_OPERATIONS } from './operations/volumes.ts';
@@ -15,8 +13,6 @@ import type { Operation } from './run.ts';
 import { modelScenario } from './scenario.ts';
 
 const STEPS = 50;
-const UPGRADE_STEP = 12;
-const UPGRADE: Operation = { name: 'raise level', weight: 0, perform: raiseLevel };
 
 const OPERATIONS: readonly Operation[] = [
   ...AGING_OPERATIONS,
@@ -33,8 +29,7 @@ const OPERATIONS: readonly Operation[] = [
 
 function planOfSeed(seed: number): Plan {
   const plan = planOf(seed, OPERATIONS);
-  const steps = plan.steps.slice(0, STEPS).toSpliced(UPGRADE_STEP, 0, { operation: UPGRADE, seed });
-  return { ...plan, steps, level: seed % 2 === 0 ? LATEST_LEVEL : LEVEL_BEFORE_EXTENTS, isAged: true };
+  return { ...plan, steps: plan.steps.slice(0, STEPS), isAged: true };
 }
 
 export const MODEL_AGED = modelScenario('model-aged', planOfSeed, AGING_BUGS);

@@ -66,7 +66,6 @@ const GC_BUGS: readonly ModelBug[] = [
     name: 'owner-trusts-missing-log',
     mistake: 'an owner serves a volume whose log is missing as a new one',
     seed: 25,
-    level: 3,
     caughtBy: 'correct-or-error',
     plant: () => replace(OpenMap, OpenMap.open, (original, options) => original({ ...options, expected: null })),
   },

@@ -18,10 +18,7 @@ export interface Content {
   readonly written: Set<number>;
   /** The cells with an acknowledged write since the volume's last snapshot. */
   readonly unshared: Set<number>;
-  /**
-   * The registry position of the first write that was acknowledged at level 4 or above. From then on the registry must
-   * record that the log exists.
-   */
+  /** The registry position of the first acknowledged write. From then on the registry must record the log. */
   loggedAt: number | null;
   /** The registry position of the last acknowledged write. */
   writtenAt?: number;

@@ -1,6 +1,5 @@
 /** The one unfinished multipart upload of a run, and its comparison. */
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../../src/base/index.ts';
 import { elementsOf, md5 } from '../../process/s3-requests.ts';
 import { bytesOf } from './cells.ts';
 import { FAILED, type Run } from './run.ts';
@@ -17,8 +16,7 @@ export const etagOf = (value: number): string => md5(bytesOf(value));
 
 export async function checkUpload(run: Run): Promise<void> {
   const { upload } = run.model;
-  // A recovery can take the cluster back to an earlier level.
-  if (upload === null || !supports(run.registry.level, 'multipartUploads')) return;
+  if (upload === null) return;
   const listing = run.anyNode().gateway.requestS3({ method: 'GET', path: upload.path });
   const mayFail = run.mayFail('read', run.registry.table()?.id);
   const response = await run.attempt(listing, mayFail, 'nothing-removed', 'listing parts');

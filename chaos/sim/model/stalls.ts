@@ -1,5 +1,4 @@
 /** The model scenario for stale owners, and for calls that are late, repeated or fail. Its leases expire. */
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { FAULTY_CALL_BUGS, FAULTY_CALLS, withDuplicates } from './operations/faulty-calls.ts';
 import { GROUP_OPERATIONS } from './operations/group-snapshots.ts';
 import { MAINTENANCE } from './operations/maintenance.ts';
@@ -13,17 +12,16 @@ import { modelScenario } from './scenario.ts';
 const LEASE_MS = 3000;
 const STEPS = 60;
 
-const AT_EVERY_LEVEL = [
+const BASIC_MIX = [
   ...VOLUME_OPERATIONS.map(withDuplicates),
   ...MAINTENANCE.filter(({ name }) => name !== 'wait'),
   ...STALE_OWNERS,
   ...FAULTY_CALLS,
 ];
-const AT_LATEST_LEVEL = [...AT_EVERY_LEVEL, ...[...GROUP_OPERATIONS, ...TRASH_OPERATIONS].map(withDuplicates)];
+const FULL_MIX = [...BASIC_MIX, ...[...GROUP_OPERATIONS, ...TRASH_OPERATIONS].map(withDuplicates)];
 
 function planOfSeed(seed: number): Plan {
-  const plan =
-    seed % 2 === 0 ? planOf(seed, AT_EVERY_LEVEL) : { ...planOf(seed, AT_LATEST_LEVEL), level: LATEST_LEVEL };
+  const plan = planOf(seed, seed % 2 === 0 ? BASIC_MIX : FULL_MIX);
   // GC takes over the volumes of failed owners, which would look like the effect of a late request.
   return { ...plan, steps: plan.steps.slice(0, STEPS), leaseMs: LEASE_MS, collectsByItself: false };
 }

@@ -1,5 +1,5 @@
 /** The versions of one name in a container of its own: the rules that they follow, and their comparison. */
-import { ArchipelagoError, supports } from '../../../src/base/index.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import { CELL_BYTES, type Cells, cellsWithin, offsetOf, valueIn } from './cells.ts';
 import type { Gateway } from './cluster/gateway.ts';
 import { FAILED, type Property, type Run } from './run.ts';
@@ -35,8 +35,7 @@ export function written(history: History, content: VersionContent | null, isEnab
 /** Reads all versions, and keeps the history that explains them. Returns false if a fault has prevented that. */
 export async function checkVersions(run: Run, property: Property = 'correct-or-error'): Promise<boolean> {
   const { versions } = run.model;
-  // A recovery can take the cluster back to an earlier level.
-  if (versions.isEnabled === null || !supports(run.registry.level, 'versioning')) return false;
+  if (versions.isEnabled === null) return false;
   const mayFail = run.mayFail('read', run.registry.table()?.id);
   const found = await run.attempt(readHistory(run.anyNode().gateway), mayFail, 'nothing-removed', 'reading versions');
   if (found === FAILED) return false;

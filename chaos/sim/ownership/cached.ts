@@ -10,7 +10,7 @@ export const OWNERSHIP_CACHED: Scenario = {
   bugs: CACHED_BUGS,
   async run(seed, bug, level) {
     const hooks = CACHED_BUGS.find(({ name }) => name === bug) ?? null;
-    const options = { patterns: HALF_RANDOM_PATTERNS, isCached: true, ...(level && { level }) };
+    const options = { patterns: HALF_RANDOM_PATTERNS, isCached: true, level };
     const simulation = new OwnershipSimulation(seed, hooks, options);
     const { totals, counts } = await runRandomized(simulation);
     return { totals, counts: { ...counts, ...simulation.cacheWatch.counts } };

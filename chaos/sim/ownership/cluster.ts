@@ -96,8 +96,8 @@ export class Node {
 
 export interface ClusterOptions {
   readonly seed?: number;
-  /** Defaults to the latest. */
-  readonly level?: number | undefined;
+  /** Creates the records of a cluster that release 0.1.0 has left. */
+  readonly beforeUpgrade?: (cluster: Cluster) => void;
   readonly fence?: Fence;
   readonly mergeRateLimiter?: MergeRateLimiter;
   /** Called at each start of a node's processes, before they receive any registry state. */
@@ -129,7 +129,8 @@ export class Cluster {
       }
     });
     for (const name of names) this.startNode(name);
-    this.raiseLevel(options.level);
+    options.beforeUpgrade?.(this);
+    this.apply({ type: 'raiseLevel', level: LATEST_LEVEL });
   }
 
   node(name: string): Node {
@@ -212,10 +213,6 @@ export class Cluster {
     const { livenessEpoch } = node;
     this.apply({ type: 'expireNode', node: name, livenessEpoch, term: 1 });
     node.begin(this.apply({ type: 'reviveNode', node: name, livenessEpoch }).livenessEpoch);
-  }
-
-  raiseLevel(level: number = LATEST_LEVEL): void {
-    while (this.registry.level < level) this.apply({ type: 'raiseLevel', level: this.registry.level + 1 });
   }
 
   /** Returns the encoded result. */

@@ -30,8 +30,6 @@ export interface HistoryScriptOptions {
   readonly bug: HistoryBug | null;
   readonly fence: Fence;
   readonly merges: boolean;
-  /** Defaults to the latest. */
-  readonly level?: number | undefined;
 }
 
 export interface Place {
@@ -51,11 +49,10 @@ export class HistoryScript {
   private readonly sealDelays = new Map<string, Promise<void>>();
   private readonly walks: (() => void)[] = [];
 
-  constructor({ bug, fence, merges, level }: HistoryScriptOptions) {
+  constructor({ bug, fence, merges }: HistoryScriptOptions) {
     const pause = () => new Promise<void>((resolve) => this.walks.push(resolve));
     this.cluster = new Cluster(['a', 'b', 'c'], {
       fence,
-      level,
       ...(merges && { mergeRateLimiter: { take: () => Promise.resolve(), pause } }),
       started: (node) => {
         node.store.atOnce = 0;

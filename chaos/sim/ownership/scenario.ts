@@ -17,7 +17,7 @@ export const OWNERSHIP: Scenario = {
   run(seed, bug, level) {
     return isScripted(seed)
       ? history(seed / 2, scriptedBug(bug))
-      : runRandomized(new OwnershipSimulation(seed, randomizedBug(bug), { ...(level && { level }) }));
+      : runRandomized(new OwnershipSimulation(seed, randomizedBug(bug), { level }));
   },
 
   canHave: (seed, bug) => (isScripted(seed) ? scriptedBug(bug) : randomizedBug(bug)) !== null,

@@ -86,7 +86,6 @@ export const BUGS: readonly Bug[] = [
     name: 'files-journal-does-not-count',
     mistake: 'GC deletes blocks that only the journal of the object index refers to',
     seed: 2,
-    level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whileCollecting(({ store }) => ({
       store: Object.assign(Object.create(store) as typeof store, {
@@ -158,7 +157,6 @@ export const BUGS: readonly Bug[] = [
     name: 'files-clone-late',
     mistake: 'a volume is cloned from an object with a map whose generation is closed',
     seed: 11,
-    level: 3,
     caughtBy: 'corrupt',
     hooks: {
       clone(clone, registry) {
@@ -171,7 +169,6 @@ export const BUGS: readonly Bug[] = [
     name: 'files-keep-maps-for-ever',
     mistake: "a volume can be cloned from a map that has outlived the object's tombstone",
     seed: 2,
-    level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       const { neededAtMs } = generations as unknown as { neededAtMs: Map<Generation, number> };
@@ -187,7 +184,6 @@ export const BUGS: readonly Bug[] = [
     name: 'files-give-up-what-maps-need',
     mistake: 'tombstones are purged on a full disk while the deleted objects can still be cloned',
     seed: 143,
-    level: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       generations.closeMaps = () => generations.closeUnneeded();

@@ -77,7 +77,6 @@ export abstract class IndexSimulation {
     this.prng = new Prng(options.seed);
     const guard = (work: Promise<void>) => this.guard(work);
     this.requests = new SimRequests({
-      level: options.level,
       prng: this.prng,
       deliver: this.deliver,
       turn: () => this.turn(),

@@ -1,8 +1,5 @@
-/**
- * Requests on their way to the owner of the object index. From feature level 4, responses get lost and attempts arrive
- * late.
- */
-import { ArchipelagoError, type Prng, supports } from '../../../src/base/index.ts';
+/** Requests on their way to the owner of the object index. Responses get lost, and attempts arrive late. */
+import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import type { IndexCaller, IndexCalls } from '../../../src/objects/calls.ts';
 import { IndexRequests } from '../../../src/objects/index-requests.ts';
 import { ManualClock } from '../manual-clock.ts';
@@ -15,7 +12,6 @@ const RETRIED = ['unavailable', 'stale-epoch', 'timeout', 'no-space', 'io-error'
 export const UNKNOWN = Symbol('unknown');
 
 export interface SimRequestsOptions {
-  readonly level: number;
   readonly prng: Prng;
   /** Delivers one attempt to the present owner. */
   readonly deliver: IndexCaller;
@@ -68,8 +64,7 @@ export class SimRequests {
   }) as IndexCaller;
 
   private async send(name: keyof IndexCalls, request: never): Promise<unknown> {
-    const { level, prng, deliver, guard } = this.options;
-    if (name === 'stamp' && !supports(level, 'receipts')) return null;
+    const { prng, deliver, guard } = this.options;
     if (name !== 'once' || prng.chance(0.8)) return deliver(name, request);
     if (prng.chance(0.5)) guard(this.deliverLate(request));
     else {

@@ -2,7 +2,7 @@
  * One run of the object store over a simulated disk. Gateways upload, overwrite, copy, read and delete objects while
  * index owners crash, pause and lose power, and GC runs. The seed determines the history.
  */
-import { type ArchipelagoError, supports, type VolumeId } from '../../../src/base/index.ts';
+import type { ArchipelagoError, VolumeId } from '../../../src/base/index.ts';
 import { storeCall } from '../../../src/blocker/index.ts';
 import type { DiskQuery } from '../../../src/objects/calls.ts';
 import type { ObjectRecord } from '../../../src/objects/core/records.ts';
@@ -95,7 +95,7 @@ export class TableSimulation extends IndexSimulation {
     if (draw === 11) await this.copySnapshot(file);
     else if (draw < 6) await this.upload(file);
     else if (draw < 8) await this.copy(file);
-    else if (draw === 9 && supports(this.options.level, 'receipts')) await this.race(file);
+    else if (draw === 9) await this.race(file);
     else await this.remove(file);
     file.isBusy = false;
   }

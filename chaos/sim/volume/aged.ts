@@ -24,7 +24,6 @@ export function drawAgedOptions(seed: number): Partial<SimulationOptions> {
     deaths: pick([0.004, 0.01]),
     failovers: pick([0.01, 0.04]),
     handOvers: pick([0.005, 0.02]),
-    regionsFromStep: 0,
     coolings: pick([0.01, 0.05]),
     extentsFromStep: pick([0, 0, 40, 100]),
     aging: {

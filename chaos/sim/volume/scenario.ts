@@ -1,6 +1,5 @@
 /** Volumes over one disk, with crashes, failovers, power failures and GC. */
-import { Prng, supports } from '../../../src/base/index.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { Prng } from '../../../src/base/index.ts';
 import { isEncryptedSeed } from '../encryption.ts';
 import type { Report, Scenario } from '../scenario.ts';
 import { BUGS } from './bugs/index.ts';
@@ -30,15 +29,8 @@ function drawOptions(seed: number): SimulationOptions {
     failovers: pick([0.004, 0.02]),
     handOvers: pick([0.01, 0.03, 0.1]),
     collections: pick([0.02, 0.1]),
-    // Of the runs at old levels, some stay without regions, and some get them while their volumes are open.
-    regionsFromStep: pick([0, 0, 0, 100, Number.POSITIVE_INFINITY]),
     coolings: pick([0.02, 0.1, 0.4]),
   };
-}
-
-/** Returns the options for the formats of a feature level. */
-export function formatsAt(level: number = LATEST_LEVEL): Partial<SimulationOptions> {
-  return supports(level, 'extents') ? { regionsFromStep: 0, extentsFromStep: 0 } : {};
 }
 
 export const VOLUME: Scenario = {
@@ -50,10 +42,9 @@ export const VOLUME: Scenario = {
     return seed % PLACED_EVERY === 0 || !PLACED_BUGS.some(({ name }) => name === bugName);
   },
 
-  run(seed, bugName, level) {
+  run(seed, bugName) {
     const bug = BUGS.find(({ name }) => name === bugName);
     const options = {
-      ...formatsAt(level),
       isPlaced: seed % PLACED_EVERY === 0,
       ...(seed % TEARING_EVERY === 0 && TEARING),
       ...(bug && { hooks: bug.hooks }),

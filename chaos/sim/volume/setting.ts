@@ -97,9 +97,7 @@ export interface SimulationOptions {
   readonly collections?: number;
   /** The probability that another process takes over a volume's log and dies, before the volume is opened. */
   readonly cutTakeovers?: number;
-  /** The step from which logs may have regions, as from feature level 4 on. By default they never have any. */
-  readonly regionsFromStep?: number;
-  /** The same for map entries with extents, and feature level 5. */
+  /** The step from which map entries may have extents. */
   readonly extentsFromStep?: number;
   /** The probability per step that a cooling interval passes. */
   readonly coolings?: number;

@@ -99,7 +99,6 @@ export class VolumeSimulation {
   /** The page cache has dropped data whose write-back failed. */
   private hasDroppedPages = false;
   private abortedTakeovers = 0;
-  private allowsRegions = false;
   private allowsExtents = false;
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
@@ -149,8 +148,7 @@ export class VolumeSimulation {
     if (this.options.isPlaced) await this.pump(addPlacedVolume(this));
     else this.addVolume(this.registry.create(this.geometry.sizeBytes, this.geometry.blockBytes), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
-      this.allowsRegions ||= step === this.options.regionsFromStep;
-      this.allowsExtents ||= step === this.options.extentsFromStep;
+      this.allowsExtents ||= step === (this.options.extentsFromStep ?? 0);
       await this.oneStep();
       if (this.failure) throw this.failure;
     }
@@ -392,7 +390,7 @@ export class VolumeSimulation {
       initialRoot,
       naming,
       bootId,
-      allowsRegions: () => this.allowsRegions,
+      allowsRegions: () => true,
       cache,
       log: silentLog,
     });
@@ -469,7 +467,7 @@ export class VolumeSimulation {
   /** Favors what hot regions must survive: a change that outlasts their cooling, and a successor that fails at once. */
   private async failOverWithRegions(): Promise<void> {
     const { prng } = this;
-    if (this.allowsRegions && prng.chance(0.4)) {
+    if (prng.chance(0.4)) {
       const { store } = this;
       const { atOnce } = store;
       // The changes in flight stay there, while the journal's appends complete.
@@ -479,7 +477,7 @@ export class VolumeSimulation {
       store.atOnce = atOnce;
     }
     await this.failOver();
-    if (!this.allowsRegions || !prng.chance(0.3)) return;
+    if (!prng.chance(0.3)) return;
     await this.openAll();
     await this.failOver();
   }

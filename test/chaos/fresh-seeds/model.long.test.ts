@@ -1,7 +1,6 @@
 /** The model scenario from a random base seed, and the search for its planted bugs. */
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
-import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
-itRunsOlderLevels(MODEL, 50, [3, 4]);
 itRunsFreshSeeds(MODEL, 500);
 itFindsBugsBySearch(MODEL, 300);

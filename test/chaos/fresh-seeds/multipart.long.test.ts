@@ -1,7 +1,6 @@
 /** The multipart scenario from a random base seed, and the search for its planted bugs. */
 import { MULTIPART } from '../../../chaos/sim/multipart/scenario.ts';
-import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
-itRunsOlderLevels(MULTIPART, 10, [4]);
 itRunsFreshSeeds(MULTIPART, 100);
 itFindsBugsBySearch(MULTIPART, 150);

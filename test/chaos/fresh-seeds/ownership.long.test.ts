@@ -2,9 +2,8 @@
 
 import { RANDOMIZED_BUGS } from '../../../chaos/sim/ownership/randomized/bugs/index.ts';
 import { OWNERSHIP } from '../../../chaos/sim/ownership/scenario.ts';
-import { itFindsBugsBySearch, itRunsFreshSeeds, itRunsOlderLevels } from '../seeds.ts';
+import { itFindsBugsBySearch, itRunsFreshSeeds } from '../seeds.ts';
 
-itRunsOlderLevels(OWNERSHIP, 40, [1]);
 itRunsFreshSeeds(OWNERSHIP, 160);
 // The other bugs each have a fixed history, which needs no search.
 itFindsBugsBySearch({ ...OWNERSHIP, bugs: RANDOMIZED_BUGS }, 200);

@@ -17,6 +17,6 @@ longOnly(it)(`${SEEDS} seeds or more pass all checkers, and crashes interrupt ev
 });
 
 // A GC cycle reads a journal whose failed write-back no owner has noticed yet.
-itRunsClean(FILE, [562_196_733, 219], 4);
+itRunsClean(FILE, [562_196_733, 219]);
 
 itCatchesBugsAtRecordedSeeds(FILE);

@@ -1,5 +1,6 @@
 /** Sequences of model operations that random plans rarely draw. They do not depend on the operation mix. */
 import { expect, it } from 'vitest';
+import { LOWEST_LEVEL } from '../../../chaos/sim/levels.ts';
 import { makeDeterministic } from '../../../chaos/sim/model/backups/determinism.ts';
 import { VOLUME_BACKUPS } from '../../../chaos/sim/model/backups/volume-operations.ts';
 import { OPERATIONS } from '../../../chaos/sim/model/operations/index.ts';
@@ -23,7 +24,7 @@ it.each([
   },
   {
     title: 'a request reaches a node before the new feature level',
-    level: 3,
+    level: LOWEST_LEVEL,
     names: ['upload', 'raise level', 'upload part', 'change versions'],
   },
   {

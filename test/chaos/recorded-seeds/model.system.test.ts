@@ -67,23 +67,23 @@ longOnly(it)('fixed seeds agree with the model, and every kind of operation and 
   // Few runs restore without a file, accept a doubtful volume, or lose users.
   const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 82, 88]);
   // Doubtful volumes are rarer still at the latest levels.
-  const rare = (await runClean(MODEL, 21, 3)).counts;
+  const rare = (await runClean(MODEL, 21)).counts;
   expect(EVENTS.filter((event) => !counts.has(event) && !(event in rare))).toEqual([]);
 });
 
 it('a volume that was found by its log does not read as empty once that log is gone', async () => {
-  expect((await runSeed(MODEL, 222_719_865, null, 4)).failure?.text).toBeUndefined();
+  expect((await runSeed(MODEL, 222_719_865, null)).failure?.text).toBeUndefined();
 });
 
 it('an adoption applies the users of a newer backup after a recovery on a full store', async () => {
-  expect((await runSeed(MODEL, 332_380_542, null, 3)).failure?.text).toBeUndefined();
+  expect((await runSeed(MODEL, 332_380_542, null)).failure?.text).toBeUndefined();
 });
 
-// At level 3, a recovery brings back a removed clone that was found by its log.
-itRunsClean(MODEL, [700_353_755], 3);
+// A recovery brings back a removed clone that was found by its log.
+itRunsClean(MODEL, [700_353_755]);
 
 // A drained node acquired the object index, because the other node had not applied its adoption yet.
-itRunsClean(MODEL, [35], 4);
+itRunsClean(MODEL, [35]);
 
 // The recovered log has the rename of a volume, but not the departure of its guest.
 itRunsClean(MODEL, [887_223_601]);

@@ -4,11 +4,11 @@ import { Cluster } from '../../../chaos/sim/ownership/cluster.ts';
 import { adoptedRecord } from '../../../src/recovery/fates/adopted-record.ts';
 import { SETTING_MERGES } from '../../../src/recovery/fates/merge-rules.ts';
 
-/** Returns a registry whose only volume has this IOPS limit, or one of the first feature level for null. */
-function limitedTo(iops: number | null) {
-  const cluster = new Cluster(['a'], { ...(iops === null && { level: 1 }) });
+/** Returns a registry whose only volume has this IOPS limit. */
+function limitedTo(iops: number) {
+  const cluster = new Cluster(['a']);
   const { id } = cluster.create('v', 1);
-  if (iops !== null) cluster.apply({ type: 'limit', id, iops, bandwidth: null, burstSeconds: null });
+  cluster.apply({ type: 'limit', id, iops, bandwidth: null, burstSeconds: null });
   return cluster.registry;
 }
 
@@ -17,7 +17,6 @@ it.each([
   ['removes a limit', 5, 0, 5, [0]],
   ['keeps a limit that was set since the recovery', 0, 5, 7, []],
   ['leaves an equal limit alone', 5, 5, 5, []],
-  ['sets no limit below its feature level', null, 5, null, []],
 ])('%s', (_, base, newer, current, expected) => {
   const { commands } = SETTING_MERGES['volume.record.limits'];
   const changes = commands({ base: limitedTo(base), newer: limitedTo(newer), current: limitedTo(current) });

@@ -565,10 +565,12 @@ test('shrunk space left on a full store is dropped once there is free space', as
 });
 
 test.each([
-  ['leaves its log to the scoped GC cycle', undefined, 1],
-  ['loses its log if it is from before level 4', 3, 0],
-])('a volume is removed only without attached clients, fails later I/O at once, and %s', async (_, level, logs) => {
-  (await ownedByA(undefined, level)).raiseLevel();
+  ['leaves its log to the scoped GC cycle', false, 1],
+  ['loses its log if it is from release 0.1.0', true, 0],
+])('a volume is removed only without attached clients, fails later I/O at once, and %s', async (_, isOld, logs) => {
+  startCluster(['a', 'b', 'c'], { beforeUpgrade: (old) => isOld && old.create('v', 8) });
+  if (!isOld) cluster.create('v', 8);
+  await cluster.until(cluster.node('a').volumes.own(volumeId()));
   const b = await attach('b');
   const { volumes } = cluster.node('a');
   await expect(cluster.until(volumes.removeVolume(volumeId()))).rejects.toMatchObject({ code: 'in-use' });

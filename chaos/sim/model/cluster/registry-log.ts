@@ -26,8 +26,6 @@ export class RegistryLog {
   readonly replicas = new Set<(command: Uint8Array, index: number, term: number) => void>();
   leader: string | null = null;
   term = 1;
-  /** The highest feature level of all states. */
-  highestLevel = 0;
   afterCommit: (() => void) | null = null;
 
   constructor() {
@@ -65,7 +63,6 @@ export class RegistryLog {
   }
 
   private record(index: number, entries: readonly StoredEntry[]): void {
-    this.highestLevel = Math.max(this.highestLevel, this.registry.level);
     this.states.push({
       position: this.states.length,
       incarnation: this.registry.incarnation,

@@ -1,6 +1,5 @@
 /** `gc adopt`, and what an operator does with its result. */
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../../../src/base/index.ts';
 import { blocksOf } from '../../../../src/recovery/log-inspection.ts';
 import { doubtOf, isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { checkDisk, withDevice } from '../checks.ts';
@@ -54,8 +53,6 @@ export async function adopt(run: Run): Promise<boolean> {
   const unreported = gone.find(({ name }) => !plan.gone.some((entry) => entry.name === name));
   if (unreported !== undefined)
     run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
-  // Allowance: a cluster that was recovered below that level cannot take a newer secret.
-  if (!supports(run.registry.level, 'secretRotation')) run.model.tokenSecret = run.registry.tokenSecret;
   await releaseTemporaryRecords(run);
   return plan.copy !== null;
 }

@@ -1,5 +1,5 @@
 /** Gives work to the leader workers that no other operation needs, and changes the leader while they do it. */
-import { backupSnapshotName, supports } from '../../../../src/base/index.ts';
+import { backupSnapshotName } from '../../../../src/base/index.ts';
 import { takeSnapshot } from '../../../../src/services/volumes/handlers.ts';
 import type { Run } from '../run.ts';
 
@@ -8,8 +8,8 @@ const PATIENCE_MS = 120_000;
 /** The store must be free of faults. */
 export async function checkBackgroundWork(run: Run): Promise<void> {
   if (run.mayFail('write', ...run.damaged)) return;
-  if (supports(run.registry.level, 'backups')) await abandonBackup(run);
-  if (supports(run.registry.level, 'scrub')) await scrub(run);
+  await abandonBackup(run);
+  await scrub(run);
 }
 
 /** Leaves the snapshot of a backup whose node has died before it could set the session label. */

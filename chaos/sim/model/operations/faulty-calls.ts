@@ -1,5 +1,5 @@
 /** Calls between nodes that arrive late, arrive twice, or fail. */
-import { ArchipelagoError, supports } from '../../../../src/base/index.ts';
+import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { ClusterAccess } from '../../../../src/cluster/cluster-access.ts';
 import { VolumeChange } from '../../../../src/services/volumes/volume-change.ts';
 import { GROUP_TIMEOUT_MS } from '../../../../src/volume/snapshots/group-members.ts';
@@ -30,11 +30,9 @@ function withNetwork<Result>({ cluster }: Run, network: Cluster['network'], work
 /** Returns the operation with a network that keeps a copy of each successful change, to deliver it again. */
 export function withDuplicates(operation: Operation): Operation {
   const perform = (run: Run) => {
-    // At a lower level, a repetition under the same ownership takes effect again.
-    const methods = supports(run.registry.level, 'basis') ? CHANGING : MOVING;
     const duplicate = async (call: NodeCall) => {
       const result = await call.deliver();
-      if (methods.includes(call.method)) run.lateCalls.push(call);
+      if (CHANGING.includes(call.method)) run.lateCalls.push(call);
       return result;
     };
     return withNetwork(run, duplicate, () => operation.perform(run));
@@ -88,7 +86,7 @@ async function delayRequest(run: Run): Promise<void> {
     return loseResponse();
   };
   await withNetwork(run, withhold, () => run.expectRefusal(send(), 'timeout'));
-  if (supports(run.registry.level, 'basis') && command !== 'migrate' && run.random.chance(0.7))
+  if (command !== 'migrate' && run.random.chance(0.7))
     return resize(run, volume, (volume.sizeBytes % (MAX_BLOCKS * BLOCK_BYTES)) + BLOCK_BYTES);
   // This ends the ownership that the request is for, even if it had not begun.
   await write(run, volume);

@@ -1,5 +1,5 @@
 /** Uploads by hashmap, with garbage collection between their requests, and between a lookup and its commit. */
-import { pause, supports } from '../../../../src/base/index.ts';
+import { pause } from '../../../../src/base/index.ts';
 import { blockHash } from '../../../../src/objects/core/hashes.ts';
 import { Host } from '../../host.ts';
 import { bytesOf, cellsWithin, offsetOf } from '../cells.ts';
@@ -42,7 +42,7 @@ class HashmapUpload {
 }
 
 async function isReady(run: Run): Promise<boolean> {
-  if (!supports(run.registry.level, 'hashmaps') || run.mayFail('write', ...run.damaged)) return false;
+  if (run.mayFail('write', ...run.damaged)) return false;
   return run.model.objects.length === 1 && ensureContainer(run);
 }
 

@@ -4,11 +4,10 @@
  */
 
 import type { IndexCheckView } from '../../../../src/api/admin.ts';
-import { type ArchipelagoError, supports, type VolumeId } from '../../../../src/base/index.ts';
+import type { VolumeId } from '../../../../src/base/index.ts';
 import { decodeHeader } from '../../../../src/mapper/index.ts';
 import { CONTAINER, checkEverything, checkObject, OBJECT_NAMES } from '../checks.ts';
 import { ACCOUNT } from '../cluster/gateway.ts';
-import type { Node } from '../cluster/node.ts';
 import type { StoredLog } from '../cluster/store.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
 import { collect, restart } from './maintenance.ts';
@@ -16,21 +15,8 @@ import { allowLostUpload } from './multipart.ts';
 import { download, ensureContainer } from './objects.ts';
 import { allowLostVersions } from './versions.ts';
 
-/** Below level 4 only the owner accepts the command. */
-function nodeForRepair(run: Run): Node {
-  const owner = run.registry.table()?.owner ?? null;
-  return owner !== null && !supports(run.registry.level, 'indexRepair')
-    ? run.cluster.nodes.get(owner.node)!
-    : run.anyNode();
-}
-
 function repair(run: Run): Promise<IndexCheckView> {
-  const send = () => nodeForRepair(run).admin.request('repairObjects', { body: { acceptLoss: true } });
-  return send().catch((error: ArchipelagoError) => {
-    // Another node has acquired the index meanwhile, and the error names it.
-    if (error.code !== 'conflict' || supports(run.registry.level, 'indexRepair')) throw error;
-    return send();
-  });
+  return run.anyNode().admin.request('repairObjects', { body: { acceptLoss: true } });
 }
 
 async function examineSoundIndex(run: Run): Promise<void> {

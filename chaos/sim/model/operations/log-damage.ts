@@ -15,7 +15,7 @@ import { read } from './volumes.ts';
 type Damage = (run: Run, record: VolumeRecord) => (() => void) | null;
 
 /**
- * Allowance: below level 4 the registry does not record that a log was created. A missing log is then detected only if
+ * Allowance: a recovered registry may lack the record that a log was created. A missing log is then detected only if
  * the volume's record proves it, or if the volume has blocks that this incarnation has written since the last snapshot.
  */
 const removeLog: Damage = (run, record) => {

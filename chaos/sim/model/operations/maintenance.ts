@@ -2,7 +2,7 @@
  * What happens to a healthy cluster: garbage collection, drains, restarts, elections, upgrades, backups, and the
  * passing of time.
  */
-import { pause, supports } from '../../../../src/base/index.ts';
+import { pause } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { Host } from '../../host.ts';
 import { checkObject, OBJECT_NAMES } from '../checks.ts';
@@ -40,7 +40,7 @@ async function collectRemovals(run: Run): Promise<void> {
 
 async function drain(run: Run): Promise<void> {
   const node = run.anyNode();
-  const maintenance = supports(run.registry.level, 'maintenance') && run.random.chance(0.3);
+  const maintenance = run.random.chance(0.3);
   run.note('drain', `${node.name}${maintenance ? ' --maintenance' : ''}`);
   const draining = run.anyNode().admin.request('drainNode', { body: { node: node.name, maintenance } });
   if ((await run.attempt(draining, run.mayFail('read'))) === FAILED) return;

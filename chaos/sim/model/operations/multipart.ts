@@ -1,6 +1,5 @@
 /** S3's multipart uploads. An upload stays unfinished during other operations, and then becomes an ordinary object. */
 
-import { FEATURES, supports } from '../../../../src/base/index.ts';
 import { completion, elementsOf } from '../../../process/s3-requests.ts';
 import { bytesOf, CELL_BYTES, ZEROS } from '../cells.ts';
 import { CONTAINER, checkObject, OBJECT_NAMES } from '../checks.ts';
@@ -13,8 +12,7 @@ import { ensureContainer } from './objects.ts';
 const MAX_PARTS = 3;
 
 /** Requests are sent only without faults, so their outcome is always known. */
-const isReady = (run: Run) =>
-  supports(run.registry.level, 'multipartUploads') && !run.mayFail('write', run.registry.table()?.id);
+const isReady = (run: Run) => !run.mayFail('write', run.registry.table()?.id);
 
 /** The owner's response is sometimes lost, and the gateway's retry must then have no second effect. */
 async function send(run: Run, call: S3Call, ...statuses: number[]): Promise<Buffer> {
@@ -76,8 +74,6 @@ async function abort(run: Run, ...statuses: number[]): Promise<void> {
 
 /** Allowance: after a repair that has lost records, the upload may be gone. Otherwise an abort must still end it. */
 export async function allowLostUpload(run: Run): Promise<void> {
-  if (run.model.upload !== null && !supports(run.registry.level, 'multipartUploads'))
-    await run.succeed(run.anyNode().propose({ type: 'raiseLevel', level: FEATURES.multipartUploads }));
   await abort(run, 204, 404);
 }
 

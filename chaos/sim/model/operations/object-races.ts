@@ -3,13 +3,12 @@
  * gateway is about to retry it.
  */
 
-import { supports } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { checkObject, OBJECT_NAMES } from '../checks.ts';
 import type { Interruption } from '../cluster/gateway.ts';
-import { FAILED, type Operation, type Run } from '../run.ts';
+import type { Operation, Run } from '../run.ts';
 import { ALWAYS, bulkRemove, copy, ifUnchanged, type ObjectRequest, post, put, remove } from './object-requests.ts';
-import { ensureContainer, type Outcome, statesAfter } from './objects.ts';
+import { ensureContainer, statesAfter } from './objects.ts';
 
 async function race(run: Run, kind: Interruption['kind']): Promise<void> {
   const { model } = run;
@@ -17,15 +16,8 @@ async function race(run: Run, kind: Interruption['kind']): Promise<void> {
   const name = run.pick(model.objects[0]!.keys()) ?? run.pick(OBJECT_NAMES)!;
   const unchanged = await ifUnchanged(run, name);
   const anyCondition = () => (run.random.chance(0.6) ? unchanged : ALWAYS);
-  const condition = anyCondition();
-  const first = run.pick([put, post, remove, bulkRemove, copy])!(run, name, condition);
+  const first = run.pick([put, post, remove, bulkRemove, copy])!(run, name, anyCondition());
   const second = run.pick([put, put, post, remove])!(run, name, anyCondition());
-  // Allowance: a request that begins below level 4 has no id. A POST or DELETE that is retried or has no `If-Match`
-  // then takes the tombstone of the object that it saw for its own receipt, and succeeds without effect.
-  const trustsTombstone =
-    !supports(run.registry.level, 'receipts') &&
-    ['post', 'delete'].includes(first.event) &&
-    (kind === 'lose-response' || condition === ALWAYS);
 
   const [firstOutcome, secondOutcome] = await interleave(run, kind, first, second);
   run.remark(`the first is ${describe(firstOutcome)}, the second is ${describe(secondOutcome)}`);
@@ -33,7 +25,6 @@ async function race(run: Run, kind: Interruption['kind']): Promise<void> {
   model.objects = [
     ...statesAfter(statesAfter(model.objects, first, firstOutcome), second, secondOutcome),
     ...statesAfter(afterSecond, first, firstOutcome),
-    ...(trustsTombstone && secondOutcome && second.event !== 'post' ? afterSecond : []),
   ];
   if (model.objects.length === 0) run.violate('exactly-once', 'no order of the two requests explains their responses');
   await checkObject(run, name, run.anyNode(), 'exactly-once');
@@ -46,13 +37,11 @@ async function interleave(
   kind: Interruption['kind'],
   first: ObjectRequest,
   second: ObjectRequest,
-): Promise<[Outcome, boolean]> {
+): Promise<[boolean, boolean]> {
   const node = run.anyNode();
   const owner = run.registry.table()?.owner?.node ?? node.name;
   const restartsOwner = owner !== node.name && run.random.chance(0.4);
   const raisesLevel = run.registry.level < LATEST_LEVEL && run.random.chance(0.05);
-  // Without receipts, a gateway must not retry some requests, and reports the lost response instead.
-  const mayFail = kind === 'lose-response' && !supports(run.registry.level, 'receipts');
   run.note(kind === 'delay' ? 'delayed request' : 'retried request', `${first.event} ${first.details} at ${node.name}`);
   run.remark(
     'meanwhile: ' +
@@ -72,14 +61,14 @@ async function interleave(
       await Promise.allSettled([secondSent]);
     },
   };
-  const firstOutcome = await run.attempt(first.send(node.gateway), mayFail);
+  const firstOutcome = await run.succeed(first.send(node.gateway));
   node.gateway.interruption = null;
   // The gateway may have refused the first request by itself.
   return [firstOutcome, await run.succeed(secondSent ?? sendSecond())];
 }
 
-function describe(outcome: Outcome): string {
-  return outcome === FAILED ? 'unknown' : outcome ? 'accepted' : 'refused';
+function describe(isAccepted: boolean): string {
+  return isAccepted ? 'accepted' : 'refused';
 }
 
 export const OBJECT_RACES: readonly Operation[] = [

@@ -1,6 +1,5 @@
 /** An owner stalls in the middle of a snapshot and is replaced. It serves its guest before it receives that change. */
 
-import { supports } from '../../../../src/base/index.ts';
 import { IO_READ } from '../../../../src/volume/index.ts';
 import { ClosedObjects } from '../../../../src/volume/serving/closed-objects.ts';
 import { submit } from '../../ownership/io.ts';
@@ -29,7 +28,7 @@ async function stallOwner(run: Run): Promise<void> {
   const owner = cluster.nodes.get(registry.byId(volume.id)!.owner!.node)!;
   const other = run.pick([...cluster.nodes.values()].filter((node) => node !== owner))!;
   if (cluster.log.leader === owner.name) cluster.elect(other.name);
-  const kind = supports(registry.level, 'groupSnapshots') && run.random.chance(0.3) ? 'group' : 'single';
+  const kind = run.random.chance(0.3) ? 'group' : 'single';
   run.note('stale owner', `${owner.name} in a ${kind} snapshot of ${volume.name}, replaced by ${other.name}`);
   const guest = await run.succeed(owner.data.devices.attach(volume.name));
   const { cells } = model.contentOf(volume);

@@ -1,5 +1,5 @@
 /** Users. The commands are proposed directly, because the admin API would spend most of a run on hashing keys. */
-import { ACCOUNT_LABEL, ArchipelagoError, supports, USERS_LOST_LABEL } from '../../../../src/base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, USERS_LOST_LABEL } from '../../../../src/base/index.ts';
 import { CONTAINER } from '../checks.ts';
 import type { Node } from '../cluster/node.ts';
 import { type RegistryState, registryOf } from '../cluster/registry-log.ts';
@@ -48,7 +48,6 @@ async function changeUser(run: Run): Promise<void> {
 }
 
 async function rotateSecret(run: Run): Promise<void> {
-  if (!supports(run.registry.level, 'secretRotation')) return;
   run.note('rotate secret');
   const tokenSecret = String(run.uniqueNumber()).padStart(64, '0');
   await run.succeed(run.anyNode().propose({ type: 'rotateSecret', tokenSecret }));

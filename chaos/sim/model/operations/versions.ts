@@ -1,5 +1,5 @@
 /** Requests to a container with versioning: alone, with lost and delayed messages, and during a download. */
-import { ArchipelagoError, FEATURES, supports } from '../../../../src/base/index.ts';
+import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { bytesOf, CELL_BYTES, ZEROS } from '../cells.ts';
 import { ACCOUNT, type Gateway } from '../cluster/gateway.ts';
 import { FAILED, type Operation, type Run } from '../run.ts';
@@ -29,7 +29,7 @@ interface VersionRequest {
 /** Returns the one history that is possible, or null if no request should be sent. */
 async function prepare(run: Run): Promise<History | null> {
   const { versions } = run.model;
-  if (!supports(run.registry.level, 'versioning') || run.mayFail('write', run.registry.table()?.id)) return null;
+  if (run.mayFail('write', run.registry.table()?.id)) return null;
   if (versions.isEnabled === null || run.random.chance(versions.isEnabled ? 0.1 : 0.3)) {
     const isEnabled = !versions.isEnabled;
     run.note(isEnabled ? 'enable versioning' : 'suspend versioning');
@@ -183,8 +183,6 @@ export async function allowLostVersions(run: Run): Promise<void> {
   const { gateway } = run.anyNode();
   const known = versions.histories.flat();
   [versions.isEnabled, versions.histories] = [null, [[]]];
-  if (!supports(run.registry.level, 'versioning'))
-    await run.succeed(run.anyNode().propose({ type: 'raiseLevel', level: FEATURES.versioning }));
   for (const found of (await run.succeed(readHistory(gateway))).history) {
     if (!known.some((each) => matches(each, found)))
       run.violate('repair-loses-only-damage', `the repair has changed or brought back version ${found.id}`);

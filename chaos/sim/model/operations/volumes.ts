@@ -1,7 +1,7 @@
 /** Volumes and snapshots, through the admin API and through devices. */
 
 import type { VolumeView } from '../../../../src/api/admin.ts';
-import { ACCOUNT_LABEL, EMPTY, supports, type VolumeId } from '../../../../src/base/index.ts';
+import { ACCOUNT_LABEL, EMPTY, type VolumeId } from '../../../../src/base/index.ts';
 import { logOf } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';
@@ -57,7 +57,7 @@ export async function write(run: Run, disk = run.pick(run.model.ofKind('volume')
   ];
   const content = run.model.contentOf(disk);
   run.note('write', `${value} to cell ${cell} of ${disk.name} at ${node.name}`);
-  const isLogRecorded = supports(run.registry.level, 'logEnds') && run.registry.byId(disk.id)?.owner === null;
+  const isLogRecorded = run.registry.byId(disk.id)?.owner === null;
   const writing = withDevice(node, disk, async (device) => {
     await submit(device, IO_WRITE, offsetOf(cell), bytesOf(value));
     await submit(device, IO_FLUSH, 0, EMPTY);
@@ -165,8 +165,7 @@ async function rename(run: Run): Promise<void> {
   const { admin } = run.anyNode();
   const oldName = disk.name;
   const host = run.cluster.nodes.get(run.registry.byId(disk.id)?.owner?.node ?? '');
-  const hasGuest = host !== undefined && supports(run.registry.level, 'namedWriters');
-  const guest = hasGuest ? await run.attempt(attachGuest(host.data, oldName), run.mayFail('write')) : FAILED;
+  const guest = host ? await run.attempt(attachGuest(host.data, oldName), run.mayFail('write')) : FAILED;
   await run.succeed(admin.request('renameVolume', { name: oldName, body: { name } }));
   disk.name = name;
   if (guest === FAILED) return;

@@ -66,12 +66,6 @@ export const SEAL_BUGS = {
     caughtBy: 'one-owner',
     plant: alwaysAllowed,
   },
-  trustsSealAtLevel3: {
-    name: 'trusts-seal-before-upgrade',
-    mistake: 'an owner relies on its seal at a feature level at which commands do not seal',
-    caughtBy: 'one-owner',
-    plant: alwaysAllowed,
-  },
   shrinkDoesNotSeal: {
     name: 'shrink-does-not-seal',
     mistake: 'the takeover of a shrink does not seal the log of an expired owner',

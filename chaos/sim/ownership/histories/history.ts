@@ -12,17 +12,15 @@ export interface History {
   readonly fence?: Fence;
   /** Enables merges of partial blocks. The script decides when they run. */
   readonly merges?: boolean;
-  /** Only for a rule of an earlier feature level. */
-  readonly level?: number;
   run(script: HistoryScript): Promise<void>;
 }
 
 /** Runs a history, with or without a planted bug. Throws the first violation that a checker finds. */
 export async function runHistory(
-  { fence = 'guard', merges = false, level, run }: History,
+  { fence = 'guard', merges = false, run }: History,
   bug: HistoryBug | null,
 ): Promise<HistoryScript> {
-  const script = new HistoryScript({ bug, fence, merges, level });
+  const script = new HistoryScript({ bug, fence, merges });
   await script.begin();
   await run(script);
   await script.end();

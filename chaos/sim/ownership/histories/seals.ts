@@ -168,18 +168,6 @@ export const SEAL_HISTORIES: readonly History[] = [
       await script.expectStopped('a');
     },
   },
-  {
-    rule: 'below level 4 only the lease counts',
-    bug: SEAL_BUGS.trustsSealAtLevel3,
-    level: 3,
-    async run(script) {
-      await script.leave('b');
-      await script.isolate('a');
-      script.expire('a');
-      await script.settle(open(script.access()));
-      await script.expectStopped('a');
-    },
-  },
   stoppedBy('an open seals the log', doesNotSeal('open', 'an open'), open),
   stoppedBy('a forced open seals the log', doesNotSeal('forced-open', 'a forced open'), forceOpen, openAtA),
   stoppedBy('a forced unlock seals the log', doesNotSeal('unlock', 'a forced unlock'), breakLock, lockAtA),

@@ -1,8 +1,3 @@
-/**
- * Runs beside the other faults: the events that outdate or share cached chunks, and the faults of the cache disks,
- * which end by themselves.
- */
-import { supports } from '../../../../src/base/index.ts';
 import { CachedStore, type TimedCacheDisk } from './cached-store.ts';
 import type { Nemesis } from './nemesis.ts';
 
@@ -109,8 +104,7 @@ export function startCacheMoves(nemesis: Nemesis): void {
   let drops = 0;
   repeat([4_000, 20_000], () =>
     nemesis.ask(nemesis.pick(), async (control) => {
-      if (supports(control.registry.level, 'cacheStamps'))
-        await control.propose<'dropCaches'>({ type: 'dropCaches', dropId: ++drops });
+      await control.propose<'dropCaches'>({ type: 'dropCaches', dropId: ++drops });
     }),
   );
 }

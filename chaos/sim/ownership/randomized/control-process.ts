@@ -249,7 +249,7 @@ export class ControlProcess implements ControlBugTarget {
     return this.atNode(owner?.node ?? this.name, 'snapshot', { id, name, volumeName: VOLUME });
   }
 
-  /** Finishes an upgrade, since the first levels have no revert, and then reverts. */
+  /** Finishes an upgrade first, so that some runs raise the feature level under faults. */
   async revert(snapshot: string): Promise<VolumeRecord> {
     if (this.registry.level < LATEST_LEVEL)
       await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: LATEST_LEVEL });

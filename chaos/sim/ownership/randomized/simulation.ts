@@ -1,6 +1,6 @@
 /** One randomized run of the ownership scenario: nodes, guests that share a volume, and all checkers. */
 
-import { type ArchipelagoError, Prng, supports } from '../../../../src/base/index.ts';
+import { type ArchipelagoError, Prng } from '../../../../src/base/index.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { LeasesEndFirst } from '../../../checkers/leases-end-first.ts';
@@ -52,6 +52,13 @@ export interface SimulationReport {
   readonly guestErrors: number;
 }
 
+interface OwnershipOptions {
+  readonly patterns?: typeof FAULT_PATTERNS;
+  readonly level?: number | undefined;
+  readonly isAged?: boolean;
+  readonly isCached?: boolean;
+}
+
 export class OwnershipSimulation extends SimCluster {
   /** The fault pattern, or null for random faults. */
   readonly pattern: FaultPattern | null;
@@ -59,7 +66,7 @@ export class OwnershipSimulation extends SimCluster {
   readonly snapshots: Snapshots;
   readonly reverts: Reverts;
   readonly agingWatch = new AgingWatch(
-    () => supports(this.level, 'extents'),
+    () => true,
     (violation) => this.fail(violation),
   );
   readonly cacheWatch = new CacheWatch();
@@ -78,11 +85,9 @@ export class OwnershipSimulation extends SimCluster {
   readonly guests: readonly Guest[];
   private readonly bug: BugHooks | null;
   private readonly leases = new LeasesEndFirst();
-  /** A revert or aging raises the feature level from here. */
+  /** A revert raises the feature level from here. */
   private readonly initialLevel: number;
   private terms = 0;
-  /** The highest feature level that any node has applied. */
-  private level = 0;
 
   constructor(
     seed: number,
@@ -92,7 +97,7 @@ export class OwnershipSimulation extends SimCluster {
       level = drawLevel(new Prng(seed).fork().fork()),
       isAged = false,
       isCached = false,
-    } = {},
+    }: OwnershipOptions = {},
   ) {
     const random = new Prng(seed);
     const pattern = patterns[seed % patterns.length] ?? null;
@@ -182,7 +187,6 @@ export class OwnershipSimulation extends SimCluster {
 
   applied({ registry, raft }: ControlProcess): void {
     this.terms = Math.max(this.terms, raft.status().term);
-    this.level = Math.max(this.level, registry.level);
     this.judge(() =>
       this.leases.applied(registry.nodes(), (name, livenessEpoch) => {
         const { data } = this.node(name);

@@ -109,7 +109,6 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
     seed: 14,
-    level: 4,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

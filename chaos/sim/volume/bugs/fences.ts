@@ -89,7 +89,6 @@ export const FENCE_BUGS: readonly Bug[] = [
     name: 'claims-remembered-too-long',
     mistake: 'a process that regains a volume still treats objects as fenced',
     seed: 30,
-    level: 4,
     caughtBy: 'snapshots-never-change',
     history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
     hooks: rememberForLife(),
@@ -98,7 +97,6 @@ export const FENCE_BUGS: readonly Bug[] = [
     name: 'io-does-not-wait-for-claim',
     mistake: 'I/O does not wait until its block is fenced',
     seed: 75,
-    level: 4,
     caughtBy: 'acknowledged-survives-death',
     history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
     hooks: {

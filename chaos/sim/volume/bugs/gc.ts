@@ -18,7 +18,6 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'scope-lacks-descendants',
     mistake: 'a scoped cycle marks only the volume and its own snapshots',
     seed: 9,
-    level: 4,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {
@@ -67,7 +66,6 @@ export const GC_BUGS: readonly Bug[] = [
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
     seed: 16,
-    level: 4,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

@@ -13,7 +13,6 @@ export const PLACED_BUGS: readonly Bug[] = [
     name: 'walk-ignores-placed-index',
     mistake: 'GC marks the block object with the index of the block, not the one that a placed entry names',
     seed: 162,
-    level: 4,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

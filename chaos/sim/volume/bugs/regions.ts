@@ -16,7 +16,6 @@ export const REGION_BUGS: readonly Bug[] = [
     name: 'mark-not-confirmed',
     mistake: 'the owner changes a region once its mark is appended, without confirming the ownership',
     seed: 23,
-    level: 4,
     caughtBy: 'reads-are-current',
     history: 'takeover; B reads a cold region; A appends its mark to a log that B has read, and writes',
     hooks: {
@@ -29,7 +28,6 @@ export const REGION_BUGS: readonly Bug[] = [
     name: 'cools-with-change-in-flight',
     mistake: 'a region cools by time alone',
     seed: 345,
-    level: 4,
     caughtBy: 'reads-are-current',
     history: "A's write stalls; its region cools; takeover; B reads it without fencing; the write lands",
     hooks: {
@@ -42,7 +40,6 @@ export const REGION_BUGS: readonly Bug[] = [
     name: 'zeroing-does-not-mark',
     mistake: 'zeroing does not mark its region',
     seed: 139,
-    level: 4,
     caughtBy: 'acknowledged-survives-death',
     history: 'A zeroes part of a cold block; takeover; B writes it without fencing; the zeros land',
     hooks: {

@@ -83,7 +83,6 @@ export const SHARING_BUGS: readonly Bug[] = [
     name: 'merge-outlives-first-write',
     mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
     seed: 21,
-    level: 4,
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {

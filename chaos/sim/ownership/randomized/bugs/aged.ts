@@ -1,4 +1,4 @@
-/** Bugs in which prefetched data outlives its ownership, or an owner ignores the feature level. */
+/** Bugs in which prefetched data outlives its ownership. */
 import type { ReadAhead } from '../../../../../src/volume/read-ahead/read-ahead.ts';
 import { watchServed } from '../../bugs/bug.ts';
 import type { RandomizedBug } from './bug.ts';
@@ -18,15 +18,5 @@ export const AGED_BUGS: readonly RandomizedBug[] = [
         earlier = readAhead;
       });
     },
-  },
-  {
-    name: 'extents-before-upgrade',
-    mistake: 'an owner writes extents whatever the feature level',
-    seed: 4,
-    caughtBy: 'formats-follow-level',
-    data: (bugTarget) =>
-      watchServed(bugTarget, ({ rules }) => {
-        rules.usesExtents = () => true;
-      }),
   },
 ];

@@ -33,8 +33,7 @@ export const RANDOMIZED_FORWARDING_BUGS: readonly RandomizedBug[] = [
   {
     name: 'handover-tells-no-unsynced',
     mistake: 'a handover omits the unsynced objects, so no flush on the new owner covers them',
-    seed: 43,
-    level: 1,
+    seed: 17,
     caughtBy: 'flushed-survives-power-loss',
     data(bugTarget) {
       watchServed(bugTarget, ({ map }) => {
