@@ -4,9 +4,7 @@
  * log has the single-member configuration.
  */
 import { randomBytes, randomInt } from 'node:crypto';
-import type { Recovery } from '../api/host/recovery.ts';
 import type { Epoch } from '../base/index.ts';
-import { FEATURES } from '../base/index.ts';
 import type { BlockStore, NodeStore } from '../blocker/index.ts';
 import { startFile } from '../cluster/status-records/start-file.ts';
 import { encodeStatusRecord, voteOf } from '../cluster/status-records/status-record.ts';
@@ -20,8 +18,6 @@ import {
   INCARNATION_RANGE,
   joinDoubts,
   LOG_IS_MISSING,
-  labelsFit,
-  levelOf,
   logOf,
   MAX_DROP_ID,
   type NodeRecord,
@@ -50,6 +46,8 @@ export interface SurvivingNode {
   readonly survivor: Survivor;
   /** The commands that revoke the credentials that must not survive. */
   readonly revocations: readonly Command[];
+  /** The feature level of the new incarnation. It must not be below that of `registry`. */
+  readonly level: number;
 }
 
 /** Returns the number of the new incarnation. */
@@ -62,14 +60,18 @@ export async function startIncarnation({
   registry,
   survivor,
   revocations,
+  level,
 }: SurvivingNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
   for (const record of statusRecords.values()) survivor.passTerm(record?.term ?? 0);
   await stopAllOwners(store, incarnation);
   const apply = (command: Command) => propose(survivor, command);
+  const { grants = [], others: credentials = [] } = Object.groupBy(revocations, ({ type }) =>
+    type === 'revokeAccess' ? 'grants' : 'others',
+  );
   // Must precede the changes of nodes, which remove unfinished imports: one of those may have a grant.
-  for (const revocation of revocations) await apply(revocation);
+  for (const revocation of grants) await apply(revocation);
   // Register this node first: the last node cannot be removed, and this voids its ownerships. Unfinished imports
   // leave the registry with their nodes, and `gc adopt` takes them from the recovery's base.
   await apply({ type: 'startNode', ...self });
@@ -79,18 +81,16 @@ export async function startIncarnation({
       await apply({ type: 'expireNode', node: other.name, livenessEpoch: record.livenessEpoch, term: survivor.term });
     await apply({ type: 'removeNode', ...other, force: true });
   }
-  const recover = { type: 'recover', incarnation } as const;
-  // Must precede `recover`, which erases the records' evidence of earlier owners and of pending shrinks.
-  const { marks, upgrade } = await planMarks(registry, store);
-  // A raise cannot be undone, so recovery goes no higher than its own commands require.
-  const level = upgrade?.level ?? levelOf(recover);
+  // Must follow the removals, because a member of an older version blocks it. The commands below may need the level.
   if (registry.level < level) await apply({ type: 'raiseLevel', level });
-  for (const mark of marks) await apply(mark);
+  for (const revocation of credentials) await apply(revocation);
+  // Must precede `recover`, which erases the records' evidence of earlier owners and of pending shrinks.
+  for (const mark of await planMarks(registry, store)) await apply(mark);
   // The lost history may have used or revoked an invitation, and no registry backup records that.
   for (const { id } of registry.openInvitations(0)) await apply({ type: 'revokeInvitation', invitationId: id });
   // A store that was rolled back repeats incarnation numbers, so they alone do not invalidate the disk caches.
-  if (registry.cacheStamp !== null) await apply({ type: 'dropCaches', dropId: randomInt(MAX_DROP_ID) });
-  await apply(recover);
+  await apply({ type: 'dropCaches', dropId: randomInt(MAX_DROP_ID) });
+  await apply({ type: 'recover', incarnation });
 
   const own = statusRecords.get(name) ?? null;
   const record = startFile(config.raftDirectory);
@@ -122,25 +122,16 @@ export async function stopAllOwners(store: BlockStore, incarnation: number): Pro
 /**
  * Returns the commands that mark doubtful volumes. One whose log is missing was removed or reverted after this state,
  * or the store lost the log. Unless marked, it could be served as empty.
- *
- * Below `extraLabels`, a volume may have no place for the mark, and no label can be removed without a quorum.
- * `upgrade` then has the level that the marks need.
  */
-export async function planMarks(
-  registry: Registry,
-  store: NodeStore,
-): Promise<{ marks: Command[] } & Pick<Recovery, 'upgrade'>> {
+async function planMarks(registry: Registry, store: NodeStore): Promise<Command[]> {
   const logs = new Set(await listLogs(store));
   const marks: Command[] = [];
-  const volumes: string[] = [];
   for (const record of registry.records()) {
     const reason = hadLog(record) && !logs.has(logOf(record)) ? LOG_IS_MISSING : shrinkDoubtOf(record);
     const doubt = reason && joinDoubts(allDoubtsOf(record), shrinkDoubtOf(record), reason);
     // An import leaves the registry in the recovery.
     if (doubt === null || record.importer !== null) continue;
-    const labels = doubtLabel(doubt);
-    marks.push({ type: 'label', id: record.id, labels });
-    if (!labelsFit(registry.level, record.labels, labels)) volumes.push((record.trashed ?? record).name);
+    marks.push({ type: 'label', id: record.id, labels: doubtLabel(doubt) });
   }
-  return { marks, ...(volumes.length > 0 && { upgrade: { level: FEATURES.extraLabels, volumes } }) };
+  return marks;
 }

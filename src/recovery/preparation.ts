@@ -5,8 +5,9 @@ import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { openStore } from '../daemon/open-store.ts';
 import type { Registry } from '../registry/index.ts';
+import { FLOOR_LEVEL } from '../registry/levels.ts';
 import { reviewCredentials } from './fates/unconfirmed.ts';
-import { planMarks, type SurvivingNode, startIncarnation } from './new-incarnation.ts';
+import { type SurvivingNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import { findBackupsBefore, localBasesOf, storeBase, withoutBases } from './registry-backup/base.ts';
 import { isNewer, type SavedState, stateOfBackup } from './registry-backup/newest-state.ts';
@@ -51,20 +52,30 @@ export async function prepareRecovery(
   );
   const { revocations, report } = reviewCredentials(state.registry, () => newerStates(state, parts, incarnation));
   await checkAllStopped(store, statusRecords, clock);
-  const { upgrade } = await planMarks(state.registry, store);
+  const level = levelAfterRecovery(state, stored);
+  const from = state.registry.level;
   return {
     state,
     stored,
     problems,
     others,
     statusRecords,
-    effects: { ...report, ...(upgrade && { upgrade }) },
+    effects: { ...report, ...(from < level && { upgrade: { from, level } }) },
     /** The base must be stored first: without it, `gc adopt` could apply an older backup to the new incarnation. */
     async commit(withLog: (start: IncarnationStart) => Promise<number>): Promise<number> {
       await storeBase(store.backups, localBases, (await store.incarnation()) + 1, state);
-      return withLog((log) => startIncarnation({ ...log, self, others, statusRecords, store, revocations }));
+      return withLog((log) => startIncarnation({ ...log, self, others, statusRecords, store, revocations, level }));
     },
   };
+}
+
+/**
+ * A recovery never lowers the level that the lost cluster is known to have reached. It finishes no upgrade either, so
+ * that the previous version can still run the cluster.
+ */
+function levelAfterRecovery(state: SavedState, stored: readonly SavedState[]): number {
+  const newer = stored.filter(({ origin }) => isNewer(origin, state.origin));
+  return Math.max(FLOOR_LEVEL, ...[state, ...newer].map(({ registry }) => registry.level));
 }
 
 /** Returns the store's backups that are newer than `state`, or null if the store can confirm nothing. */

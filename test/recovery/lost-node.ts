@@ -14,7 +14,6 @@ import { Run } from '../../chaos/sim/model/run.ts';
 import { submit } from '../../chaos/sim/ownership/io.ts';
 import type { AdminRequest } from '../../src/api/client/client.ts';
 import type { Command } from '../../src/registry/index.ts';
-import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { takeSnapshot } from '../../src/services/volumes/handlers.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE } from '../../src/volume/index.ts';
 import { NOON } from '../registry/harness.ts';
@@ -22,13 +21,13 @@ import { NOON } from '../registry/harness.ts';
 export const GEOMETRY = { sizeBytes: 1 << 22, blockSizeBytes: 1 << 22 };
 export const DATA = new Uint8Array(4096).fill(7);
 
-export async function setUp(level: number = LATEST_LEVEL) {
+export async function setUp() {
   const cluster = new Cluster({ collectsByItself: false });
   const run = new Run(cluster);
   const node = cluster.newName();
   onTestFinished(() => cluster.kill(node));
   await run.succeed(cluster.start(node));
-  await raiseLevel(run, level);
+  await raiseLevel(run);
   const api: AdminRequest = (id, ...rest) => cluster.time.until(run.anyNode().admin.request(id, ...rest));
   const propose = (command: Command) => run.succeed(run.anyNode().propose(command));
   const record = (name: string) => run.registry.byName(name)!;

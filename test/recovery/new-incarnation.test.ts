@@ -53,6 +53,7 @@ async function recover(
       registry,
       survivor,
       revocations: [],
+      level: LATEST_LEVEL,
     });
     return registry;
   } finally {
@@ -104,7 +105,7 @@ it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
   });
   const registry = await recover(raftDirectory, store);
   expect(registry.nodes().map(({ name }) => name)).toEqual(['n1']);
-  expect(registry.level, 'recovery needs level 3 and does not finish an upgrade').toBe(3);
+  expect(registry.level).toBe(LATEST_LEVEL);
   await admit(raftDirectory, store);
 });
 
@@ -120,7 +121,8 @@ it('seals a log that the registry lacks, but not for the owners of the new incar
   expect(await (await takeOver(2 ** 32 + 1)).isUnsealed()).toBe(true);
 });
 
-it.each([3, 4])('marks the volumes with a missing log or a pending shrink, at level %i', async (level) => {
+// A record of level 3 has no log end.
+it.each([3, LATEST_LEVEL])('marks a missing log or a pending shrink in a state of level %i', async (level) => {
   const root = mkdtempSync(join(tmpdir(), 'recovery-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const raftDirectory = join(root, 'raft');

@@ -20,10 +20,11 @@ import { packBackup } from '../../src/recovery/registry-backup/full-backup.ts';
 import { findBackups } from '../../src/recovery/registry-backup/reader.ts';
 import { setOf } from '../../src/recovery/registry-backup/sets.ts';
 import { readCopies } from '../../src/recovery/registry-backups.ts';
-import { LATEST_LEVEL, Registry } from '../../src/registry/index.ts';
-import { versionOf } from '../../src/registry/levels.ts';
+import { LATEST_LEVEL, LOG_IS_MISSING, Registry } from '../../src/registry/index.ts';
+import { FLOOR_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { id, MIB, NOON, ownedDisk } from '../registry/harness.ts';
 import { tokenNamed } from '../registry/tokens.ts';
+import { FULL_LABELS } from '../support/labels.ts';
 
 const clusterId = 'a'.repeat(32);
 const DISK = id(1);
@@ -36,10 +37,18 @@ const clock: Clock = {
   },
 };
 
+/** Returns a registry of `level`, whose only node runs the first version of that level. */
+function diskAt(level: number) {
+  const harness = ownedDisk();
+  harness.startNode('a', { version: versionOf(level) });
+  harness.acquire(DISK, 'a');
+  if (level > 1) harness.do({ type: 'raiseLevel', level });
+  return harness;
+}
+
 /** Two states of the same history. */
 function history(wasRecovered: boolean) {
-  const harness = ownedDisk();
-  harness.do({ type: 'raiseLevel', level: 3 });
+  const harness = diskAt(LATEST_LEVEL);
   const addUser = (name: string) =>
     harness.do({
       type: 'addUser',
@@ -58,7 +67,7 @@ function history(wasRecovered: boolean) {
   harness.resize(DISK, 8 * MIB, true);
   harness.create('new');
   if (wasRecovered) {
-    harness.startNode('z');
+    harness.startNode('z', { version: versionOf(LATEST_LEVEL) });
     harness.do({ type: 'expireNode', node: 'a', livenessEpoch: harness.lifeOf('a'), term: 1 });
     harness.do({ type: 'removeNode', name: 'a', peerId: 'peera', controlAddresses: [], force: true });
     harness.do({ type: 'recover', incarnation: 1 });
@@ -160,10 +169,30 @@ it.each([
   expect(report).toMatch(/^Not used, and possibly newer than the restored state: .* \(0000000000000abc\) is damaged/m);
 });
 
+it.each(Array.from({ length: LATEST_LEVEL }, (_, index) => index + 1))(
+  'a recovery from level %i raises it to the floor and no further, and reports that',
+  async (from) => {
+    const { config, withLog } = await stoppedNode();
+    const harness = diskAt(from);
+    // This member would block the raise, and the old limit of labels would keep the mark out.
+    harness.startNode('b', { version: versionOf(from) });
+    harness.do({ type: 'label', id: DISK, labels: FULL_LABELS });
+    await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
+    const level = Math.max(from, FLOOR_LEVEL);
+    const { upgrade } = await recover(config, false, { clock, version: versionOf(LATEST_LEVEL) });
+    expect(upgrade).toEqual(from < level ? { from, level } : undefined);
+    const { report } = await runCommand(config, ['--i-accept-loss'], 'stdout');
+    expect(report.includes(`raises the feature level from ${from} to ${level}`)).toBe(from < level);
+    const registry = new Registry();
+    await withLog((storage) => Survivor.open(storage, registry));
+    expect(registry.level).toBe(level);
+    expect(registry.byId(DISK)?.labels).toEqual({ ...FULL_LABELS, [DOUBT_LABEL]: LOG_IS_MISSING });
+  },
+);
+
 it('names a deleted backup and the tokens that it costs, also after an interrupted attempt', async () => {
   const { config, store, withLog } = await stoppedNode();
-  const harness = ownedDisk();
-  harness.do({ type: 'raiseLevel', level: 4 });
+  const harness = diskAt(LATEST_LEVEL);
   harness.do({ type: 'createToken', token: tokenNamed('anna') });
   const entries = [...harness.registry.entries()];
   await withLog((storage) => Survivor.plant(storage, 'a', entries, { index: 50, term: 3 }));
@@ -180,8 +209,7 @@ it('names a deleted backup and the tokens that it costs, also after an interrupt
 
 it('revokes the tokens in its own log if the store has no backup, because it may have missed a revocation', async () => {
   const { config, withLog } = await stoppedNode();
-  const harness = ownedDisk();
-  harness.do({ type: 'raiseLevel', level: 4 });
+  const harness = diskAt(LATEST_LEVEL);
   harness.do({ type: 'createToken', token: tokenNamed('anna') });
   await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
   const { tokens } = await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) });
@@ -192,18 +220,15 @@ it('revokes the tokens in its own log if the store has no backup, because it may
 
 it('recovers a node whose record has more than its identity, such as a zone', async () => {
   const { config, withLog } = await stoppedNode();
-  const harness = ownedDisk();
-  harness.do({ type: 'raiseLevel', level: 4 });
+  const harness = diskAt(LATEST_LEVEL);
   harness.do({ type: 'placeNode', name: 'a', zone: 'east', voter: true });
   await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
   expect(await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) })).toMatchObject({ incarnation: 1 });
 });
 
-it.each([1, 5])('revokes all invitations, which may have been used or revoked since, at level %i', async (level) => {
+it.each([1, LATEST_LEVEL])('revokes all invitations of level %i, which may have been used since', async (level) => {
   const { config, withLog } = await stoppedNode();
-  const harness = ownedDisk();
-  harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
-  if (level > 1) harness.do({ type: 'raiseLevel', level });
+  const harness = diskAt(level);
   harness.do({ type: 'invite', invitation: { id: 'used', secretHash: 'f'.repeat(64), expiresAtMs: 1000 }, nowMs: 0 });
   await withLog((storage) => Survivor.plant(storage, 'a', [...harness.registry.entries()], { index: 50, term: 3 }));
   await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) });

@@ -21,7 +21,7 @@ import { setOf } from '../../src/recovery/registry-backup/sets.ts';
 import { readCopies, removeSets } from '../../src/recovery/registry-backups.ts';
 import { restore } from '../../src/recovery/restore.ts';
 import { type Command, type CommandValues, propose, Registry, type StoredEntry } from '../../src/registry/index.ts';
-import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { arrival, forgetting, removal } from '../registry/nodes/workers.ts';
 import { tokenNamed } from '../registry/tokens.ts';
 
@@ -211,6 +211,7 @@ describe('a backup', () => {
       source: 'file',
       problems: [],
       removed: ['n1', 'n2'],
+      upgrade: { from: 1, level: FLOOR_LEVEL },
     });
     const registry = await restored();
     const { peerId } = await loadOrCreateIdentity(config.identityFile);
@@ -228,7 +229,7 @@ describe('a backup', () => {
   });
 
   it("yields to a newer backup in the store, with that backup's volumes, labels, users and nodes", async () => {
-    await lost.apply<'raiseLevel'>({ type: 'raiseLevel', level: 3 });
+    await lost.apply<'raiseLevel'>({ type: 'raiseLevel', level: LATEST_LEVEL });
     const user = (name: string) => ({ account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 }) as const;
     const addUser = (name: string) =>
       lost.apply<'addUser'>({ type: 'addUser', user: user(name), tokenSecret: 'f'.repeat(64) });
@@ -263,7 +264,7 @@ describe('a backup', () => {
     expect([namesOf(registry.nodes()), namesOf(registry.removedNodes()), registry.level]).toEqual([
       ['new'],
       ['n1', 'n2', 'n3'],
-      3,
+      LATEST_LEVEL,
     ]);
     expect(registry.users()).toEqual([{ ...user('changed'), keyHash: 'new', changedAtMs: 1 }, user('made')]);
     expect(registry.byName('disk')?.labels).toEqual({ 'archipelago/account': 'demo' });
@@ -275,7 +276,7 @@ describe('a backup', () => {
   ])('that is older than an incarnation lost before its adoption %s', async (_, index, source) => {
     const file = await lost.backUp({ index: 50 });
     await lost.copyToStore({ index });
-    await lost.apply<'raiseLevel'>({ type: 'raiseLevel', level: 3 });
+    await lost.apply<'raiseLevel'>({ type: 'raiseLevel', level: LATEST_LEVEL });
     await lost.addNode('n3');
     await lost.apply<'recover'>({ type: 'recover', incarnation: 1 });
     await store.beginIncarnation(1);
@@ -305,6 +306,32 @@ describe('a backup', () => {
     const { backups } = findBackups(await readCopies(store.backups), CLUSTER_ID);
     expect(backups.map(({ origin }) => origin.savedAt)).toEqual([LATE]);
     expect(Buffer.concat([...backups[0]!.entries.values()]).toString()).toContain('"database"');
+  });
+
+  it.each(Array.from({ length: LATEST_LEVEL }, (_, index) => index + 1))(
+    'of level %i is raised to the floor and no further',
+    async (from) => {
+      if (from > 1) await lost.apply({ type: 'raiseLevel', level: from });
+      const level = Math.max(from, FLOOR_LEVEL);
+      expect((await run(await lost.backUp())).upgrade).toEqual(from < level ? { from, level } : undefined);
+      expect((await restored()).level).toBe(level);
+    },
+  );
+
+  it('of an old level gets the level and the suspensions of an incarnation lost before its adoption', async () => {
+    await lost.apply({ type: 'raiseLevel', level: 5 });
+    const anna = { account: 'demo', name: 'anna' };
+    const user = { ...anna, role: 'owner', keyHash: 'hash', changedAtMs: 0 } as const;
+    await lost.apply({ type: 'addUser', user, tokenSecret: 'f'.repeat(64) });
+    const file = await lost.backUp();
+    await lost.apply({ type: 'raiseLevel', level: LATEST_LEVEL });
+    await lost.apply({ type: 'recover', incarnation: 1 });
+    await lost.apply({ type: 'suspendUser', ...anna, atMs: 1 });
+    await store.beginIncarnation(1);
+    await lost.copyToStore({ incarnation: 1, savedAt: LATE });
+    expect(await run(file)).toMatchObject({ source: 'file', upgrade: { from: 5, level: LATEST_LEVEL } });
+    const registry = await restored();
+    expect([registry.level, registry.user('demo', 'anna')?.suspension?.isActive]).toEqual([LATEST_LEVEL, true]);
   });
 
   it('does not list nodes that were removed before it', async () => {
@@ -509,7 +536,7 @@ it.each([
   ['is missing', false, []],
   ['is of an unfinished recovery', true, ['kept']],
 ])('only confirmed NBD grants survive if the backup in the store %s', async (_, hasBackup, kept: string[]) => {
-  await lost.apply({ type: 'raiseLevel', level: 4 });
+  await lost.apply({ type: 'raiseLevel', level: LATEST_LEVEL });
   const { id } = await lost.addVolume('granted', MIB);
   const grant = (client: string, readOnly = false) =>
     lost.apply({ type: 'grantAccess', id, grant: { client, readOnly, snapshots: false } });
@@ -531,7 +558,7 @@ it.each([
 describe('admin API tokens', () => {
   /** Returns a backup file from before the revocation of `leaked`. */
   async function backUpThenRevoke(): Promise<string> {
-    await lost.apply({ type: 'raiseLevel', level: 4 });
+    await lost.apply({ type: 'raiseLevel', level: LATEST_LEVEL });
     for (const name of ['kept', 'leaked']) await lost.apply({ type: 'createToken', token: tokenNamed(name) });
     const file = await lost.backUp();
     await lost.copyToStore({}, 'n2');

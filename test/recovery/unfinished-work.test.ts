@@ -1,7 +1,7 @@
 /** A recovery from a state with unfinished or temporary records, which the lost history has made permanent. */
 import { expect, it } from 'vitest';
 import { recoverNode } from '../../chaos/sim/model/cluster/recovery.ts';
-import { raiseLevel, wait } from '../../chaos/sim/model/operations/maintenance.ts';
+import { wait } from '../../chaos/sim/model/operations/maintenance.ts';
 import { backupSnapshotName, EXPORT_LABEL } from '../../src/base/index.ts';
 import { doubtOf } from '../../src/registry/index.ts';
 import { removeIfUnused } from '../../src/services/backups/sweeper.ts';
@@ -9,12 +9,11 @@ import { NOON } from '../registry/harness.ts';
 import { DATA, GEOMETRY, setUp } from './lost-node.ts';
 
 it.each([
-  [3, 'stale', 1],
-  [5, 'stale', 1],
-  [5, 'missing', 1],
-  [5, 'stale', 2],
-])('keeps an unfinished import as doubtful: level %i, %s backup, %i recoveries', async (level, backup, count) => {
-  const { api, propose, record, write, read, beginImport, lose, adopt } = await setUp(level);
+  ['stale', 1],
+  ['missing', 1],
+  ['stale', 2],
+])('keeps an unfinished import as doubtful: %s backup, %i recoveries', async (backup, count) => {
+  const { api, propose, record, write, read, beginImport, lose, adopt } = await setUp();
   await beginImport('disk');
   await lose(() => write('disk').then(() => propose({ type: 'finishImport', id: record('disk').id })), backup);
   if (count > 1) await lose();
@@ -73,7 +72,7 @@ it.each(['stale', 'late'])('keeps the snapshot of an export that was protected s
   await api('createVolume', { body: { name: 'disk', size: GEOMETRY.sizeBytes } }).then(() => write('disk'));
   await api('snapshotVolume', { name: 'disk', body: { name: 'export' } });
   await propose({ type: 'label', id: record('export').id, labels: { [EXPORT_LABEL]: importer.node } });
-  // Unlike this version, 0.4.0 leaves the label on a protected snapshot.
+  // A snapshot that 0.4.0 has protected still has the label.
   await lose(() => propose({ type: 'protect', id: record('export').id, isProtected: true }), backup);
   expect(record('export')).not.toBeNull();
   expect((await adopt()).warnings).toMatchObject([{ name: 'export' }]);
@@ -136,20 +135,6 @@ it("does not advise to end the operator's own protection of a backup's snapshot"
   expect([record(name).protected, record(name).labels]).toEqual([true, {}]);
 });
 
-it("below level 4, a backup's snapshot needs consent or an upgrade", async () => {
-  const { run, api, record, takeAsBackup, lose, adopt } = await setUp(3);
-  const name = backupSnapshotName('disk', 'a'.repeat(16));
-  await api('createVolume', { body: { name: 'disk', size: 512 } });
-  await lose(async () => {
-    await raiseLevel(run, 4);
-    await takeAsBackup(name);
-  }, 'late');
-  await expect(adopt()).rejects.toThrow(/may have been protected.*cluster upgrade --finish/);
-  await raiseLevel(run, 4);
-  expect((await adopt()).warnings).toMatchObject([{ name }]);
-  expect(record(name).protected).toBe(true);
-});
-
 it('`gc unprotect` does not undo a protection that overtakes it', async () => {
   const { run, api, record, takeAsBackup, lose, adopt } = await setUp();
   const kept = backupSnapshotName('disk', 'a'.repeat(16));
@@ -170,20 +155,6 @@ it('`gc unprotect` does not undo a protection that overtakes it', async () => {
   expect((await api('unprotectRecovered')).unprotected).toMatchObject([{ name: released }]);
   await wait(run, 60);
   expect([record(kept).protected, record(released)]).toEqual([true, null]);
-});
-
-it('`gc unprotect` spares the snapshots that a node of 0.4.0 may have protected', async () => {
-  const { run, api, takeAsBackup, lose, adopt } = await setUp(4);
-  await api('createVolume', { body: { name: 'disk', size: 512 } });
-  await takeAsBackup(backupSnapshotName('disk', 'a'.repeat(16)));
-  await lose();
-  expect((await adopt()).warnings).toMatchObject([{ reason: expect.stringContaining('`volume unprotect`') }]);
-  await expect(api('unprotectRecovered')).rejects.toMatchObject({
-    message: expect.stringContaining('needs feature level 5'),
-    hint: expect.stringContaining('volume unprotect'),
-  });
-  await raiseLevel(run, 5);
-  expect(await api('unprotectRecovered')).toEqual({ unprotected: [] });
 });
 
 it('`gc unprotect` continues if a removal overtakes it', async () => {

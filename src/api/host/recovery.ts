@@ -48,8 +48,8 @@ export interface Recovery extends KeyReview {
   readonly tokens?: RecoveredTokens;
   readonly revokedGrants?: readonly RevokedGrant[];
   readonly unconfirmedUsers?: readonly UnconfirmedUser[];
-  /** The feature level that the recovery needs to mark these volumes as doubtful. Absent if their marks fit. */
-  readonly upgrade?: { readonly level: number; readonly volumes: readonly string[] };
+  /** The raise of the feature level, from that of the recovered state. Absent if the level stays. */
+  readonly upgrade?: { readonly from: number; readonly level: number };
 }
 
 /** Without `acceptsLoss` this is a dry run. */

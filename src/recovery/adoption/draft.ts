@@ -4,15 +4,7 @@
  */
 
 import type { AdoptionView } from '../../api/admin.ts';
-import {
-  ArchipelagoError,
-  type Clock,
-  FEATURES,
-  MAX_VOLUME_NAME_BYTES,
-  requireFeature,
-  supports,
-  type VolumeId,
-} from '../../base/index.ts';
+import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import {
   allDoubtsOf,
@@ -116,14 +108,8 @@ export class AdoptionDraft {
 
   /** Applies what a newer backup has changed. Each rule sees the result of the previous ones. */
   async merge(rules: Readonly<Record<string, MergeRule<MergeCommand>>>, states: States): Promise<void> {
-    for (const { commands, report, needs } of Object.values(rules)) {
-      const changes = commands(states);
-      if (needs !== undefined && !supports(this.registry.level, needs.feature)) {
-        if (changes.length > 0 || needs.isLost?.(states.newer))
-          this.risk(`${needs.loss} unless you run \`archipelago cluster upgrade --finish\` first`);
-        continue;
-      }
-      for (const command of changes) {
+    for (const { commands, report } of Object.values(rules)) {
+      for (const command of commands(states)) {
         const result = await this.change<MergeCommand['type']>(command);
         report?.(this, result, command);
       }
@@ -147,7 +133,7 @@ export class AdoptionDraft {
     const name = this.freeName(record.name);
     const doubt = joinDoubts(importDoubtOf(record), shrinkDoubtOf(record), damage);
     const labels = { ...record.labels, ...(doubt !== null && markOf(record, doubt)) };
-    const volume = { ...adoptedRecord(record, this.registry.level), name, epoch, labels };
+    const volume = { ...adoptedRecord(record), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
     this.result.outcome.adopted.push({
       id: String(added.id),
@@ -204,7 +190,7 @@ export class AdoptionDraft {
     return this.options.registry.recordById(id) === null ? this.result.marks : this.result.ordered;
   }
 
-  /** No consent replaces a safety mark. Nodes may have joined, so only the operator raises the level. */
+  /** No consent replaces a safety mark. */
   private checkLabelLimit(command: AdoptionStep['command']): void {
     if (command.type !== 'adopt' && command.type !== 'label') return;
     const { registry } = this;
@@ -214,8 +200,6 @@ export class AdoptionDraft {
     if (record === null || (command.type === 'adopt' && registry.recordById(record.id) !== null)) return;
     if (labelsFit(registry.level, record.labels, changes)) return;
     const problem = `${record.kind} '${(record.trashed ?? record).name}' would have too many labels`;
-    if (labelsFit(FEATURES.extraLabels, record.labels, changes))
-      requireFeature(registry.level, 'extraLabels', `${problem} with its safety marks, so its adoption`);
     throw new ArchipelagoError('invalid-argument', `${problem} with those of the registry backup`, {
       hint: 'remove the labels that it has got since the recovery, and run this command again',
     });

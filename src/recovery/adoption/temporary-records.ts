@@ -2,7 +2,7 @@
  * The part of `gc adopt` that withdraws records from automatic removal. A record that is temporary in the recovered
  * state may have been renamed, protected or handed to its user since.
  */
-import { labelRemovals, plural, RECOVERED_LABEL, supports, temporaryKindOf } from '../../base/index.ts';
+import { labelRemovals, RECOVERED_LABEL, temporaryKindOf } from '../../base/index.ts';
 import { incarnationOf, isBackupSnapshot, labelsFit, type VolumeRecord } from '../../registry/index.ts';
 import type { AdoptionDraft } from './draft.ts';
 
@@ -20,12 +20,7 @@ export async function keepTemporaryRecords(draft: AdoptionDraft, removed: readon
     (record) =>
       isBackupSnapshot(record) && incarnationOf(record.id) < registry.incarnation && !removedIds.has(record.id),
   );
-  if (supports(registry.level, 'trash')) for (const record of snapshots) await keepBackupSnapshot(draft, record);
-  else if (snapshots[0] !== undefined)
-    draft.risk(
-      `${plural(snapshots.length, 'backup snapshot')}, such as '${snapshots[0].name}', may have been protected, and ` +
-        'will be removed automatically unless you run `archipelago cluster upgrade --finish` first',
-    );
+  for (const record of snapshots) await keepBackupSnapshot(draft, record);
 }
 
 /**
@@ -36,10 +31,8 @@ async function keepBackupSnapshot(draft: AdoptionDraft, record: VolumeRecord): P
   // An interrupted adoption may have labeled and protected it without a report.
   const isLabeled = RECOVERED_LABEL in record.labels;
   if (record.protected && !isLabeled) return;
-  const { level } = draft.registry;
   const mark = { [RECOVERED_LABEL]: 'true' };
-  // Below level 5, a downgrade to 0.4.0 would leave the label on a snapshot that the operator protects.
-  const needsLabel = !isLabeled && supports(level, 'basis') && labelsFit(level, record.labels, mark);
+  const needsLabel = !isLabeled && labelsFit(draft.registry.level, record.labels, mark);
   if (needsLabel) await draft.label(record, mark);
   if (!record.protected) await draft.protect(record);
   const command = isLabeled || needsLabel ? 'gc unprotect' : 'volume unprotect';

@@ -3,7 +3,6 @@
  * after its removal.
  */
 
-import { supports } from '../../base/index.ts';
 import {
   incarnationOf,
   isTrashed,
@@ -60,9 +59,7 @@ export class TrashAdoption {
   }
 
   private async mustRestore(record: TrashedRecord, bases: readonly Registry[]): Promise<boolean> {
-    const { registry } = this.draft;
-    if (!supports(registry.level, 'trash')) return true;
-    const live = registry.byId(record.id);
+    const live = this.draft.registry.byId(record.id);
     if (live !== null) {
       const before = bases.map((base) => base.byId(record.id)).find((each) => each !== null);
       // An operator or a client has restored, protected or opened it since the recovery.

@@ -1,6 +1,6 @@
 /** For everything that `table.ts` merges in an adoption: the commands that apply a newer value, and their report. */
 import type { AdoptionView } from '../../api/admin.ts';
-import { assert, DOUBT_LABEL, type Feature, REVOKED_HASH, supports } from '../../base/index.ts';
+import { assert, DOUBT_LABEL, REVOKED_HASH } from '../../base/index.ts';
 import {
   type Command,
   type CommandValues,
@@ -39,8 +39,6 @@ interface MergeReport {
 export interface MergeRule<Change extends Command> {
   commands(states: States): Change[];
   report?(report: MergeReport, result: CommandValues[Change['type']], command: Change): void;
-  /** Below the level of `feature`, the operator must accept `loss` if there are commands, or if `isLost`. */
-  readonly needs?: { readonly feature: Feature; readonly loss: string; isLost?(newer: Registry): boolean };
   /** Without a base nothing is merged, and the report names the subjects that have a difference. */
   readonly subject?: (typeof SUBJECTS)[number];
   isDifference?(command: Change): boolean;
@@ -63,11 +61,6 @@ const keyRule = (commands: typeof keyChanges) =>
       outcome.keys ??= [];
       outcome.keys.push({ account, name, key, change: type === 'dropKey' ? 'revoked' : 'added' });
     },
-    needs: {
-      feature: 'namedKeys',
-      loss: 'keys were created or revoked after the recovered state, and that is undone',
-      isLost: (newer) => newer.users().some(({ addedByTenant }) => addedByTenant),
-    },
     subject: 'users or keys',
   });
 
@@ -78,11 +71,6 @@ const suspensionRule = (commands: typeof suspensionChanges) =>
   rule<'suspendUser' | 'resumeUser'>({
     commands,
     report: reportUser,
-    needs: {
-      feature: 'userSuspension',
-      loss: 'users were suspended after the recovered state, and that is undone',
-      isLost: (newer) => newer.users().some(isSuspended),
-    },
     subject: 'users or keys',
   });
 
@@ -90,11 +78,6 @@ const linkRule = (commands: typeof linkChanges) =>
   rule<'linkUser' | 'unlinkUser'>({
     commands,
     report: reportUser,
-    needs: {
-      feature: 'singleSignOn',
-      loss: 'users got single sign-on after the recovered state, and lose it',
-      isLost: (newer) => newer.users().some(({ sso }) => sso),
-    },
     subject: 'users or keys',
   });
 
@@ -124,17 +107,12 @@ export const SETTING_MERGES = {
       takesNewer(states, (registry) => registry.trash().retentionMs)
         ? [{ type: 'setTrashRetention', retentionMs: states.newer.trash().retentionMs }]
         : [],
-    needs: {
-      feature: 'trash',
-      loss: 'the trash or volume protection was turned on after the recovered state, and stays off',
-      isLost: (newer) => newer.trash().retentionMs > 0 || newer.sortedRecords().some((record) => record.protected),
-    },
     lacks: (backup, current) => backup.trash().retentionMs > current.trash().retentionMs,
   }),
 
   'volume.record.protected': rule<'protect'>({
     commands: (states) =>
-      withNewerSetting(states, 'protected', 'trash').map(({ id, protected: isProtected = false }) => ({
+      withNewerSetting(states, 'protected').map(({ id, protected: isProtected = false }) => ({
         type: 'protect',
         id,
         isProtected,
@@ -150,11 +128,6 @@ export const SETTING_MERGES = {
         .filter((records) => takesNewer(records, ({ replaced }) => replaced))
         .map(({ newer }) => ({ type: 'markReplaced', id: newer.id, replacement: newer.replaced ?? null })),
     report: reportVolume,
-    needs: {
-      feature: 'replacedVolumes',
-      loss: 'volumes were replaced after the recovered state, and accept writers again',
-      isLost: (newer) => newer.sortedRecords().some(({ replaced }) => replaced),
-    },
     lacks: (backup, current) =>
       current.sortedRecords().some((record) => !record.replaced && backup.byId(record.id)?.replaced),
   }),
@@ -168,7 +141,7 @@ export const SETTING_MERGES = {
 
   'volume.record.limits': rule<'limit'>({
     commands: (states) =>
-      withNewerSetting(states, 'limits', 'ioLimits').map(({ id, limits }) => ({
+      withNewerSetting(states, 'limits').map(({ id, limits }) => ({
         type: 'limit',
         id,
         iops: 0,
@@ -192,10 +165,6 @@ export const ACCESS_MERGES = {
     report({ outcome }) {
       outcome.secretRotated = true;
     },
-    needs: {
-      feature: 'secretRotation',
-      loss: 'the token signing secret was rotated after the recovered state, but the old one stays in use',
-    },
     subject: 'secrets',
     lacks: (backup, current) => differs(backup.tokenSecret, current.tokenSecret),
   }),
@@ -210,7 +179,6 @@ export const ACCESS_MERGES = {
     report({ outcome }) {
       outcome.s3SecretChanged = true;
     },
-    needs: { feature: 's3', loss: 'S3 keys were issued after the recovered state, and become invalid' },
     subject: 'secrets',
     lacks: (backup, current) => differs(backup.s3Secret, current.s3Secret),
   }),
@@ -280,9 +248,8 @@ function commonRecords(states: States): States<VolumeRecord>[] {
   });
 }
 
-/** Returns the newer records whose setting applies. None applies in the trash, or below its feature level. */
-function withNewerSetting(states: States, field: keyof VolumeRecord, feature: Feature): VolumeRecord[] {
-  if (!supports(states.current.level, feature)) return [];
+/** Returns the newer records whose setting applies. None applies in the trash. */
+function withNewerSetting(states: States, field: keyof VolumeRecord): VolumeRecord[] {
   return commonRecords(states)
     .filter(({ newer, current }) => !newer.trashed && !current.trashed)
     .filter((records) => takesNewer(records, (record) => record[field]))
@@ -322,8 +289,6 @@ function userChanges(states: States): UserChange[] {
       return [{ type: 'changeKey', account, name, keyHash: wanted.keyHash, changedAtMs: wanted.changedAtMs }];
     const { tokenSecret } = newer;
     assert(tokenSecret !== null, 'a registry with users has a token secret');
-    const isUpgraded = supports(current.level, 'namedKeys');
-    if ((wanted.addedByTenant || isSuspended(wanted)) && !isUpgraded) return now ? [removal] : [];
     const {
       keys: _keys,
       requestIds: _requestIds,
@@ -336,7 +301,7 @@ function userChanges(states: States): UserChange[] {
     const suspension = now && isSuspended(now) ? now.suspension : lost;
     const user = {
       ...adopted,
-      ...(suspension && isUpgraded && { suspension }),
+      ...(suspension && { suspension }),
       ...(now?.signOuts && { signOuts: now.signOuts }),
     };
     return [...(now ? [removal] : []), { type: 'addUser', user, tokenSecret }];

@@ -207,7 +207,7 @@ export const FATES = {
     ...same('nextVolumeId', 'nextGeneration'),
     // The disk caches must start empty.
     evictions: ['reset', 'ignore', 'omit'],
-    // A recovery raises it only to the level that its own commands and marks need.
+    // A recovery may raise it: see `levelAfterRecovery`.
     level: ['keep', 'ignore', 'omit'],
   }],
 

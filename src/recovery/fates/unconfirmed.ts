@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Recovery } from '../../api/host/recovery.ts';
-import { DEFAULT_KEY, SSO_KEY, supports } from '../../base/index.ts';
+import { DEFAULT_KEY, SSO_KEY } from '../../base/index.ts';
 import { type Command, isSuspended, type Registry, type User } from '../../registry/index.ts';
 import { hasNamedKey, revokedKeys } from './keys.ts';
 import type { RecoveryPath } from './table.ts';
@@ -107,7 +107,7 @@ export function reviewCredentials(
   for (const rule of Object.values(REVOKED))
     for (const credential of review(rule)) revocations.push(rule.revoke(credential));
   for (const rule of Object.values(REPORTED)) review(rule);
-  if (newer === null || !supports(state.level, 'namedKeys')) return { revocations, report };
+  if (newer === null) return { revocations, report };
   // Intact backups leave no doubt about a key: each one either confirms it or records its revocation.
   const { unconfirmedKeys: _keys, unconfirmedSignOns: _links, ...certain } = report;
   const drops = new Map(

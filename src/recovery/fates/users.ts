@@ -1,5 +1,3 @@
-/** Compares the suspensions and single sign-on links of users in two states of one cluster. */
-import { supports } from '../../base/index.ts';
 import { type Command, isSuspended, type Registry } from '../../registry/index.ts';
 import { type States, takesNewer } from './merge.ts';
 
@@ -60,9 +58,7 @@ export function linkChanges({ base, newer, current }: States): CommandOf<'linkUs
   return [...removals, ...additions];
 }
 
-/** Below its feature level, a profile returns at the person's next sign-in. */
 export function profileChanges({ newer, current }: States): CommandOf<'recordProfile'>[] {
-  if (!supports(current.level, 'people')) return [];
   return current.users().flatMap(({ account, name, sso }) => {
     const profile = sso && newer.linkedUser(sso)?.sso?.profile;
     if (!profile || profile.changedAtMs <= (sso.profile?.changedAtMs ?? -1)) return [];

@@ -32,7 +32,7 @@ export async function updateKnown(
       const isReserved = (registry.byReservedName(record.name) ?? record).id !== record.id;
       if (record.name !== before.name && (registry.isTaken(record.name) || isReserved))
         blocked.push({ before, record });
-      else updates.push({ before, after: await adopt(adoptedRecord(record, registry.level)) });
+      else updates.push({ before, after: await adopt(adoptedRecord(record)) });
     }
     waiting = blocked;
   }
@@ -40,7 +40,7 @@ export async function updateKnown(
   for (const { before, record } of waiting)
     updates.push({
       before,
-      after: await adopt({ ...adoptedRecord(record, registry.level), name: before.name }),
+      after: await adopt({ ...adoptedRecord(record), name: before.name }),
     });
   return updates;
 }

@@ -15,12 +15,12 @@
 
 import { gzipSync } from 'node:zlib';
 import { onAbort } from '../../api/jobs/job.ts';
-import { ArchipelagoError, assert, type Clock, type Log, supports, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../../base/index.ts';
 import type { PartName } from '../../blocker/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import type { Registry, RegistryChange } from '../../registry/index.ts';
+import type { Registry } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { packConcealedBackup, packConcealedChanges } from './concealed-size.ts';
 import { type BackupOrigin, changesText } from './format.ts';
@@ -131,16 +131,11 @@ export class RegistryBackupWriter implements LeaderWorker {
     this.markBehind();
   }
 
-  registryChanged({ kind }: RegistryChange): void {
-    if (kind === 'level' && this.tenure?.isActive) this.markBehind();
-  }
-
   /**
-   * Resolves once the backup includes everything committed before the call, or immediately below the feature level that
-   * introduces backups. If the store is full, the backup is deleted instead, so that GC can free space for the next.
+   * Resolves once the backup includes everything committed before the call. If the store is full, the backup is deleted
+   * instead, so that GC can free space for the next.
    */
   async settle(): Promise<void> {
-    if (!supports(this.options.registry.level, 'registryBackup')) return;
     const wanted = await this.prepareSave();
     while (this.baseBackup === null || this.savedIndex < wanted) {
       if (!this.tenure?.isActive)
@@ -198,7 +193,7 @@ export class RegistryBackupWriter implements LeaderWorker {
   }
 
   private get isActive(): boolean {
-    return this.tenure?.isActive === true && supports(this.options.registry.level, 'registryBackup');
+    return this.tenure?.isActive === true;
   }
 
   private markBehind(): void {

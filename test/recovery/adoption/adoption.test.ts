@@ -30,6 +30,7 @@ import {
   type Command,
   doubtLabel,
   expectedLog,
+  LATEST_LEVEL,
   LOG_IS_MISSING,
   logOf,
   type VolumeRecord,
@@ -45,7 +46,7 @@ const ENTRY = { key: Buffer.from('key'), value: Buffer.from('value'), blocks: []
 
 class Lost {
   readonly localBases = backupPartsInMemory();
-  readonly harness = new GcFixture(undefined, 3);
+  readonly harness = new GcFixture(undefined, LATEST_LEVEL);
   readonly store = this.harness.store as NodeStore;
   readonly here = new RegistryHarness();
   beforeCommand: () => unknown = () => undefined;
@@ -70,14 +71,9 @@ class Lost {
 
   /** Recovers the cluster from a stale registry. */
   recover(): void {
-    this.here.startNode('z', { version: versionOf(Math.max(3, this.here.registry.level)) });
-    this.here.do({ type: 'raiseLevel', level: 3 });
+    this.here.startNode('z', { version: versionOf(LATEST_LEVEL) });
+    this.here.do({ type: 'raiseLevel', level: LATEST_LEVEL });
     this.here.do({ type: 'recover', incarnation: 1 });
-  }
-
-  finishUpgrade(): void {
-    for (const { name } of this.here.registry.nodes()) this.here.startNode(name, { version: '0.4.0' });
-    this.here.do({ type: 'raiseLevel', level: 4 });
   }
 
   /** Saves the current registry as the state that the cluster is later recovered from. */
@@ -565,7 +561,6 @@ it('applies the users and labels of a newer backup, except those changed since t
 describe('a token signing secret that was rotated after the recovered state', () => {
   const [LEAKED, ROTATED, NEWEST] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string];
 
-  /** The recovered cluster is at level 3. */
   async function lostAfterRotation(rotation: Command = { type: 'rotateSecret', tokenSecret: ROTATED }): Promise<Lost> {
     const lost = new Lost();
     const before = lost.harness.registry;
@@ -575,20 +570,14 @@ describe('a token signing secret that was rotated after the recovered state', ()
       tokenSecret: LEAKED,
     });
     await lost.backUpAsBase();
-    before.do({ type: 'raiseLevel', level: 4 });
     before.do(rotation);
     await lost.copy();
     lost.recover();
     return lost;
   }
 
-  it('replaces the recovered one, or needs the consent of the operator below level 4', async () => {
+  it('replaces the recovered one', async () => {
     const lost = await lostAfterRotation();
-    await expect(lost.adopt()).rejects.toMatchObject({
-      code: 'conflict',
-      message: expect.stringContaining('cluster upgrade --finish'),
-    });
-    lost.finishUpgrade();
     expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: true });
     expect(lost.here.registry.tokenSecret).toBe(ROTATED);
   });
@@ -596,13 +585,10 @@ describe('a token signing secret that was rotated after the recovered state', ()
   it('includes the S3 secret, unless S3 keys were issued since the recovery', async () => {
     const lostWithKeys = () => lostAfterRotation({ type: 'setS3Secret', secret: ROTATED, replace: false });
     const lost = await lostWithKeys();
-    await expect(lost.adopt()).rejects.toMatchObject({ message: expect.stringContaining('S3 keys were issued') });
-    lost.finishUpgrade();
     expect(await lost.adoptAsPlanned()).toMatchObject({ s3SecretChanged: true, secretRotated: false });
     expect(lost.here.registry.s3Secret).toBe(ROTATED);
 
     const reissued = await lostWithKeys();
-    reissued.finishUpgrade();
     reissued.here.do({ type: 'setS3Secret', secret: NEWEST, replace: false });
     expect(await reissued.adoptAsPlanned()).toMatchObject({ s3SecretChanged: false });
     expect(reissued.here.registry.s3Secret).toBe(NEWEST);
@@ -610,7 +596,6 @@ describe('a token signing secret that was rotated after the recovered state', ()
 
   it('does not replace one that was rotated since the recovery', async () => {
     const lost = await lostAfterRotation();
-    lost.finishUpgrade();
     lost.here.do({ type: 'rotateSecret', tokenSecret: NEWEST });
     expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: false });
     expect(lost.here.registry.tokenSecret).toBe(NEWEST);
@@ -749,7 +734,6 @@ it.each([
 it('revokes the NBD grants that a newer backup lacks or has changed, and restores none', async () => {
   const lost = new Lost();
   const before = lost.harness.registry;
-  before.do({ type: 'raiseLevel', level: 5 });
   const id = await lost.volume('disk');
   const grant = (client: string, readOnly = false) =>
     ({ type: 'grantAccess', id, grant: { client, readOnly, snapshots: false } }) as const;
@@ -766,18 +750,14 @@ it('revokes the NBD grants that a newer backup lacks or has changed, and restore
   expect(lost.here.volume(id).access?.map(({ client }) => client)).toEqual(['kept', 'new']);
 });
 
-it('adds the member that a tenant has added only from level 6, which keeps its mark', async () => {
+it('adds the member that a tenant has added, with its mark', async () => {
   const lost = new Lost();
   const before = lost.harness.registry;
   await lost.backUpAsBase();
-  before.do({ type: 'raiseLevel', level: 6 });
   const user = { account: 'a', name: 'b', role: 'member', keyHash: 'h', changedAtMs: 1, addedByTenant: true } as const;
   before.do({ type: 'addUser', user, tokenSecret: 'a'.repeat(64) });
   await lost.copy();
   lost.recover();
-  await expect(lost.adopt()).rejects.toThrow('keys were created or revoked');
-  lost.here.startNode('z', { version: versionOf(6) });
-  lost.here.do({ type: 'raiseLevel', level: 6 });
   await lost.adoptAsPlanned();
   expect(lost.here.registry.users()).toEqual([user]);
 });
@@ -786,7 +766,6 @@ it('revokes the tokens that a newer backup lacks, and restores none', async () =
   const lost = new Lost();
   const before = lost.harness.registry;
   const { here } = lost;
-  before.do({ type: 'raiseLevel', level: 4 });
   for (const name of ['kept', 'leaked']) before.do({ type: 'createToken', token: tokenNamed(name) });
   await lost.backUpAsBase();
   before.do({ type: 'removeToken', tokenId: tokenNamed('leaked').tokenId });
@@ -798,21 +777,15 @@ it('revokes the tokens that a newer backup lacks, and restores none', async () =
   expect(here.registry.tokens().map(({ name }) => name)).toEqual(['kept', 'new']);
 });
 
-it.each([
-  [3, false],
-  [4, true],
-])('at level %i, the lineage of an adopted volume is stored: %s', async (level, isStored) => {
+it('stores the lineage of an adopted volume', async () => {
   const lost = new Lost();
   const before = lost.harness.registry;
-  before.do({ type: 'raiseLevel', level: 4 });
   const { id, snapshot: snapshotId } = await lost.withSnapshot('disk');
   before.do({ type: 'clone', snapshotId, name: 'copy', sizeBytes: null, createdAt: NOON });
   await lost.copy();
   lost.recover();
-  if (level === 4) lost.finishUpgrade();
   await lost.adoptAsPlanned();
-  // A node of version 0.3.0 cannot decode a record with this field.
-  expect(lost.here.registry.byName('copy')!.ancestorIds).toEqual(isStored ? [id] : undefined);
+  expect(lost.here.registry.byName('copy')!.ancestorIds).toEqual([id]);
 });
 
 it.each(['user', 'secret', 'retention', 'protection'] as const)(
@@ -827,7 +800,6 @@ it.each(['user', 'secret', 'retention', 'protection'] as const)(
       retention: { type: 'setTrashRetention', retentionMs: 3_600_000 },
       protection: { type: 'protect', id, isProtected: true },
     } as const;
-    for (const registry of [lost.harness.registry, lost.here]) registry.do({ type: 'raiseLevel', level: 4 });
     if (setting === 'secret') lost.here.do({ ...commands.secret, secret: 'e'.repeat(64) });
     lost.harness.registry.do(commands[setting]);
     await lost.copy();
@@ -879,8 +851,6 @@ it('names the changes of a backup that it skips without a base', async () => {
   registry.do({ type: 'removeUser', account: user.account, name: user.name });
   registry.do({ type: 'label', id, labels: { tier: 'gold' } });
   await lost.copy();
-  // Only level 6 can end the key of the removed user.
-  await expect(lost.adopt()).rejects.toThrow('cluster upgrade --finish');
   const { problems } = await lost.adoptAsPlanned(true);
   expect(problems).toEqual([expect.stringMatching(/differs in: users or keys, labels$/)]);
 });
@@ -893,7 +863,6 @@ it('without a base, revokes the NBD grants and the older tokens that a backup la
     const fields = { role: 'admin', secretHash: 'f'.repeat(64), expiresAtMs: null } as const;
     return { type: 'createToken', token: { ...fields, tokenId: name.repeat(16), name, createdAtMs } } as const;
   };
-  registry.do({ type: 'raiseLevel', level: 4 });
   for (const name of ['a', 'b']) registry.do(create(name, 0));
   for (const client of ['kept', 'revoked'])
     registry.do({ type: 'grantAccess', id, grant: { client, readOnly: false, snapshots: false } });

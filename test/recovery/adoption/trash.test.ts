@@ -15,14 +15,14 @@ import type { AdminRequest } from '../../../src/api/client/client.ts';
 
 const DAY = { body: { retentionMs: 86_400_000 } };
 
-async function setUp(level = 4) {
+async function setUp() {
   const cluster = new Cluster({ collectsByItself: false });
   const run = new Run(cluster);
   onTestFinished(() => cluster.kill(cluster.names[0]!));
   await run.succeed(cluster.start(cluster.newName()));
-  await raiseLevel(run, level);
+  await raiseLevel(run);
   const api: AdminRequest = (id, ...rest) => cluster.time.until(run.anyNode().admin.request(id, ...rest));
-  if (level === 4) await api('setTrashRetention', DAY);
+  await api('setTrashRetention', DAY);
   const open = (name: string) =>
     run.succeed(withDevice(run.anyNode(), { id: run.registry.idOf(name) } as Disk, async () => undefined));
   const create = async (...names: string[]) => {
@@ -95,20 +95,6 @@ it('moves nothing to the trash that was restored, opened or protected since the 
   await open('opened');
   await api('protectVolume', { name: 'protected' });
   expect(await adopt()).toEqual({ live: ['1 restored', '2 opened', '3 protected'], trash: [] });
-});
-
-it('a cluster that was recovered below the level of the trash restores its entries', async () => {
-  const { run, api, create, loseCluster, adopt } = await setUp(3);
-  await backUp(run);
-  await raiseLevel(run);
-  await api('setTrashRetention', DAY);
-  await create('removed', 'protected');
-  await api('removeVolume', { name: 'removed' });
-  await api('protectVolume', { name: 'protected' });
-  await loseCluster();
-  await expect(adopt()).rejects.toThrow('cluster upgrade --finish');
-  expect(await adopt(true)).toEqual({ live: ['1 removed', '2 protected'], trash: [] });
-  expect(run.registry.byName('protected')).not.toHaveProperty('protected');
 });
 
 it('on a full store, a backup from before the last adoption does not undo a removal', async () => {

@@ -1,15 +1,16 @@
 /** I/O limits in an adoption after a recovery. */
 import { expect, it } from 'vitest';
-import { Cluster } from '../../../chaos/sim/ownership/cluster.ts';
 import { adoptedRecord } from '../../../src/recovery/fates/adopted-record.ts';
 import { SETTING_MERGES } from '../../../src/recovery/fates/merge-rules.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { RegistryHarness } from '../../registry/harness.ts';
 
 /** Returns a registry whose only volume has this IOPS limit. */
 function limitedTo(iops: number) {
-  const cluster = new Cluster(['a']);
-  const { id } = cluster.create('v', 1);
-  cluster.apply({ type: 'limit', id, iops, bandwidth: null, burstSeconds: null });
-  return cluster.registry;
+  const harness = new RegistryHarness();
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+  harness.do({ type: 'limit', id: harness.create('v').id, iops, bandwidth: null, burstSeconds: null });
+  return harness.registry;
 }
 
 it.each([
@@ -23,7 +24,6 @@ it.each([
   expect(changes.map(({ iops }) => iops)).toEqual(expected);
 });
 
-it('an adopted volume keeps its limits, unless an older version must be able to read the record', () => {
-  const record = limitedTo(5).byName('v')!;
-  expect([3, 4].map((level) => adoptedRecord(record, level).limits?.iops)).toEqual([undefined, 5]);
+it('an adopted volume keeps its limits', () => {
+  expect(adoptedRecord(limitedTo(5).byName('v')!).limits?.iops).toBe(5);
 });

@@ -14,8 +14,8 @@ export function after(state: Registry | null, ...commands: Command[]): Registry 
 
 const NODE = { name: 'n1', peerId: 'peer', controlAddresses: [], dataAddresses: [], version: versionOf(LATEST_LEVEL) };
 
-export const emptyState = (level: number = LATEST_LEVEL) =>
-  after(null, { type: 'startNode', ...NODE }, { type: 'raiseLevel', level });
+export const emptyState = () =>
+  after(null, { type: 'startNode', ...NODE }, { type: 'raiseLevel', level: LATEST_LEVEL });
 
 export const adoptionFrom =
   (base: Registry) =>

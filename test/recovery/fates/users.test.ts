@@ -1,7 +1,7 @@
 /** Recovery and adoption keep every suspension and removal of a link that a surviving state records. */
 import { expect, it } from 'vitest';
 import { reviewCredentials } from '../../../src/recovery/fates/unconfirmed.ts';
-import { type Command, isSuspended, LATEST_LEVEL, type Registry } from '../../../src/registry/index.ts';
+import { type Command, isSuspended, type Registry } from '../../../src/registry/index.ts';
 import { setUp } from '../lost-node.ts';
 import { adoptionFrom, after, emptyState } from './states.ts';
 
@@ -85,13 +85,6 @@ it.each<[string, Command[]]>([
 
 it('an adoption without a base keeps a link that is newer than the backup', async () => {
   expect(usersIn(await adopted(after(base, link('ben', 'y')), base, 0))).toBe('anna=x ben=y!');
-});
-
-it('below level 6, a recovery reports a suspended user, and an adoption adds none', async () => {
-  const old = after(emptyState(5), add('anna'));
-  const newer = after(old, { type: 'raiseLevel', level: LATEST_LEVEL }, suspend('anna'), add('ben'), suspend('ben'));
-  expect(reviewCredentials(old, () => [newer]).report.unconfirmedUsers).toEqual([{ account, name: 'anna' }]);
-  expect(usersIn(await adoptionFrom(old)(old, newer))).toBe('anna');
 });
 
 it('`gc adopt` applies and reports the changes of a backup that turns up late', async () => {

@@ -3,13 +3,14 @@ import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { planAdoption } from '../../../src/recovery/registry-backup/adoption-plan.ts';
 import type { Registry } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { INCARNATION_RANGE } from '../../../src/registry/recovery/recovery.ts';
 import { epoch, id, RegistryHarness } from '../../registry/harness.ts';
 
 /** Returns a registry with volumes 1 to `count`. */
 function cluster(count: number, incarnation = 0): RegistryHarness {
   const harness = new RegistryHarness();
-  harness.do({ type: 'raiseLevel', level: 3 });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   for (let number = 1; number <= count; number++) harness.create(`v${number}`);
   if (incarnation > 0) harness.do({ type: 'recover', incarnation });
   return harness;

@@ -7,6 +7,7 @@ import { packBackup } from '../../../src/recovery/registry-backup/full-backup.ts
 import { findBackups } from '../../../src/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../src/recovery/registry-backup/sets.ts';
 import { readCopies } from '../../../src/recovery/registry-backups.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const CLUSTER = 'c'.repeat(32);
@@ -53,7 +54,7 @@ it('a state whose adoption has not ended keeps the backups of earlier incarnatio
   vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));
   const harness = new RegistryHarness();
   harness.startNode('a');
-  harness.do({ type: 'raiseLevel', level: 3 });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   harness.do({ type: 'recover', incarnation: 1 });
   const local = await localBasesWith({ 1: '0/5' });
   await storeBase(copies, local, 2, { origin: originAt('1/50'), entries: [...harness.registry.entries()] });
@@ -64,7 +65,7 @@ it('a state whose adoption has not ended keeps the backups of earlier incarnatio
 it('a node removes its base when the adoption ends on another node, or at its next start', async () => {
   const harness = new RegistryHarness();
   harness.startNode('a');
-  harness.do({ type: 'raiseLevel', level: 3 });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const [running, stopped] = [await localBasesWith({ 1: '0/5' }), await localBasesWith({ 1: '0/5' })];
   removeBasesAfterAdoption(running, harness.registry, silentLog);
   harness.do({ type: 'recover', incarnation: 1 });

@@ -16,7 +16,7 @@ import { setOf } from '../../../src/recovery/registry-backup/sets.ts';
 import { RegistryBackupWriter } from '../../../src/recovery/registry-backup/writer.ts';
 import { invalidateSets, readCopies, removeSets } from '../../../src/recovery/registry-backups.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
-import { Registry } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
 import { creation, epoch, RegistryHarness } from '../../registry/harness.ts';
 import { longOnly } from '../../support/long-only.ts';
 
@@ -42,7 +42,7 @@ class Group {
     this.harness.registry.onStored((changes, index) => {
       this.changes[index] = [...changes];
     });
-    this.commit({ type: 'raiseLevel', level: 3 });
+    this.commit({ type: 'raiseLevel', level: LATEST_LEVEL });
     this.commit({ type: 'requestCollection' });
     for (const name of NAMES)
       this.commit({

@@ -20,7 +20,7 @@ test('a volume has at most 64 grants, and one for each client', async () => {
 
 test('snapshots and adopted volumes inherit no grant, and a grant on a snapshot is read-only', async () => {
   await ownedByA();
-  expect(adoptedRecord(grant('host'), 4)).not.toHaveProperty('access');
+  expect(adoptedRecord(grant('host'))).not.toHaveProperty('access');
   const { id, access } = await cluster.until(cluster.node('a').volumes.snapshot(volumeId(), 's'));
   expect(access).toBeUndefined();
   expect(() => grant('host', { snapshots: true }, id)).toThrow('has no snapshots');

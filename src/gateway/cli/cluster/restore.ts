@@ -90,10 +90,10 @@ export function unusedBackupLines(problems: readonly string[] = []): string[] {
 
 export function upgradeLines(upgrade: Recovery['upgrade']): string[] {
   if (upgrade === undefined) return [];
-  const { level, volumes } = upgrade;
+  const { from, level } = upgrade;
   return [
     '',
-    `The recovery raises the feature level to ${level}, so nodes of older versions cannot join. At a lower level,`,
-    `these volumes have too many labels to be marked as doubtful: ${volumes.join(', ')}.`,
+    `The recovery raises the feature level from ${from} to ${level}. This cannot be undone:`,
+    `nodes that do not support level ${level} cannot join.`,
   ];
 }
