@@ -15,8 +15,14 @@ it('every test file is in a tier, and CI runs none twice', () => {
 });
 
 it('no file of the fast tier needs root, a system tool or a download', () => {
-  const needsMore = (file: string) => /\b(requireTools|earlierVersion)\(/.test(read(file));
+  const needsMore = (file: string) => /\b(requireTools|previousRelease|previousLauncher)\(/.test(read(file));
   expect(FAST.filter(needsMore)).toEqual([]);
+});
+
+it('no test or benchmark names the commit of a release before 0.7.0, so none can build one', () => {
+  const commits = /\b(65dc588|59e6b8d|50a6b2f|f72f27c|1ebcecc|8542c51)/;
+  const files = globSync('{bench,chaos,test}/**/*.{ts,tsx,js,sh,py}', { cwd: ROOT });
+  expect(files.filter((file) => commits.test(read(file)))).toEqual(['test/tiers.test.ts']);
 });
 
 it('CI has a scenario for each feature folder of test/e2e, and for each platform', () => {

@@ -32,7 +32,6 @@ import { startDaemon } from '../../src/setup/local/daemons.ts';
 import type { AtEnd } from './ending.ts';
 import { type Ended, LAUNCHER, run, runToEnd } from './programs.ts';
 import { RawAdminClient, volumePath } from './raw-admin.ts';
-import { isPreviousLauncher } from './released.ts';
 import { eventually } from './wait.ts';
 
 const LOG_TAIL_LINES = 25;
@@ -132,7 +131,7 @@ export class Cluster {
   readonly directory: string;
   /** The program that starts nodes and runs CLI commands from now on. */
   launcher: string;
-  /** Whether `up` passes `keyFile`. Versions before 0.7.0 and the memory store stay plain. */
+  /** Whether `up` passes `keyFile`. The memory store stays plain. */
   isEncrypted = process.env['ARCHIPELAGO_TEST_ENCRYPTION'] === '1';
   readonly keyFile: string;
   /** By node, a command prefix that executes the node's program. */
@@ -172,8 +171,7 @@ export class Cluster {
   }
 
   private keyOptions(args: readonly string[]): string[] {
-    const canEncrypt = this.launcher === LAUNCHER || isPreviousLauncher(this.launcher);
-    if (!canEncrypt || args.includes('memory') || args.includes('--key-file')) this.isEncrypted = false;
+    if (args.includes('memory') || args.includes('--key-file')) this.isEncrypted = false;
     if (!this.isEncrypted) return [];
     if (!existsSync(this.keyFile)) writeFileSync(this.keyFile, STORE_KEY, { mode: 0o600 });
     return ['--key-file', this.keyFile];

@@ -19,7 +19,6 @@ export interface FileService {
   readonly authUrls: readonly string[];
   readonly storageUrls: readonly string[];
   readonly token: string;
-  /** Absent below feature level 4. */
   readonly s3?: S3Keys | undefined;
 }
 

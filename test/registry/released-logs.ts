@@ -1,12 +1,12 @@
 /**
- * Until the level is raised, this version and earlier ones must apply every entry with byte-identical results.
+ * Until the level is raised, this version and the previous one must apply every entry with byte-identical results.
  * Otherwise their states would diverge.
  */
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect } from 'vitest';
 import { run } from '../../chaos/process/programs.ts';
-import { type EarlierLevel, earlierVersion } from '../../chaos/process/released.ts';
+import { previousRelease } from '../../chaos/process/released.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import { type Command, levelOf } from '../../src/registry/commands.ts';
 import { Registry } from '../../src/registry/registry.ts';
@@ -34,9 +34,9 @@ function logOf(level: number, meant: readonly Intent[], strange: readonly Comman
   return log;
 }
 
-/** Applies random logs at `level` in this version, and in the one that introduced the level `release`. */
-export async function expectEqualRegistries(release: EarlierLevel, level: number): Promise<void> {
-  const earlier = join(await earlierVersion(release), release === 1 ? 'src/mapper' : 'src', 'registry/registry.ts');
+/** Applies random logs at `level` in this version, and in the previous release. */
+export async function expectEqualRegistries(level: number): Promise<void> {
+  const earlier = join(await previousRelease(), 'src/registry/registry.ts');
   const logs = fc
     .sample(fc.tuple(intents, fc.array(anyCommand, { maxLength: 30 })), { numRuns: LOGS })
     .map(([meant, strange]) => logOf(level, meant, strange));

@@ -10,7 +10,7 @@ import { type Cluster, prepareCluster } from '../cluster.ts';
 import { type AtEnd, Ending } from '../ending.ts';
 import { crashesOf, saveLogs } from '../node-logs.ts';
 import { LAUNCHER } from '../programs.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../released.ts';
+import { previousLauncher } from '../released.ts';
 import type { SoakOptions, SoakResult } from '../soak.ts';
 import { type Cloud, type CloudContext, createCloud, spendDay } from './cloud.ts';
 import { commandsOf } from './commands.ts';
@@ -34,7 +34,7 @@ export async function runMonth(options: SoakOptions): Promise<SoakResult> {
   options.atEnd(() => rmSync(directory, { recursive: true, force: true }));
   options.atEnd(() => loss.run());
   const standby = await prepareCluster(options.atEnd);
-  const launcher = join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
+  const launcher = await previousLauncher();
   standby.launcher = launcher;
   return new MonthRun(options, await startSite(loss.add, launcher), standby, directory).run(loss);
 }

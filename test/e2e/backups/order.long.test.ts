@@ -1,8 +1,8 @@
 /** The order of backups after wrong clocks and a rollback, also with the previous release. */
 import { rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { expect } from 'vitest';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { createSiteBackup } from '../../../src/backup/site/create.ts';
@@ -18,8 +18,8 @@ import { eventually } from '../support/wait.ts';
 
 const A_YEAR_AHEAD = encodeURIComponent('const { now } = Date; Date.now = () => now() + 365 * 864e5');
 
-daemonTest('a run from the future by version 0.5.0 neither wins nor stays', async () => {
-  const released = join(await earlierVersion(5), 'bin', basename(LAUNCHER));
+daemonTest('a run from the future by the previous release neither wins nor stays', async () => {
+  const released = await previousLauncher();
   const cluster = await startCluster({ nodes: 1, launcher: released });
   const { api, path, context, fill, write, hash } = backupsAt(cluster.admin('n1'));
   const restart = async (launcher: string, surroundings: string[]) => {

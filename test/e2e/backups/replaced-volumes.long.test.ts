@@ -1,8 +1,6 @@
 /** After a failback, real clients reach the old volume by no stored id, and write to it by no route. */
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
-import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import type { RestoredVolume } from '../../../src/api/backups/restore-views.ts';
 import type { Promotion } from '../../../src/api/standby.ts';
 import { readRecord } from '../../../src/integrations/host-device/record.ts';
@@ -15,6 +13,7 @@ import { Driver } from '../support/csi.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { startIdleGuest } from '../support/idle-guest.ts';
 import { atTestEnd, run } from '../support/processes.ts';
+import { unpackCluster } from '../support/recorded.ts';
 import { switchAway } from '../support/standby.ts';
 
 const REFUSAL = "volume 'db' replaced it";
@@ -135,16 +134,11 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io', 'qemu-system-x86_64'])('a re
   });
 
   daemonTest('of version 0.6.0 stays writable, and its client is a health finding', async () => {
-    const launcher = join(await earlierVersion(6), 'bin/archipelago.js');
-    const [cluster, other] = await Promise.all([startCluster({ nodes: 1, launcher }), startCluster({ nodes: 1 })]);
-    await switchAway(cluster, other);
-    const { request } = cluster.admin('n1');
-    const { uri } = await request('volumeUri', { name: 'db', query: { pinned: true } });
-    await cluster.json('standby', 'promote', '--yes');
-    await cluster.down();
-    cluster.launcher = LAUNCHER;
+    const cluster = await unpackCluster('0.6.0', 'replaced');
     await cluster.up();
-    await cluster.json('cluster', 'upgrade', '--finish');
+    const { request } = cluster.admin('n1');
+    const [replaced] = await request('listVolumes', { query: { kind: 'volume', search: 'db-replaced' } });
+    const { uri } = await request('volumeUri', { name: replaced!.name, query: { pinned: true } });
     await qemuIo(uri, 'write -f -P 3 0 4k');
     const findings = async () => (await request('health')).findings.map(({ code }) => code);
     const guest = await NbdClient.connect(uri);

@@ -1,7 +1,7 @@
 /** A first copy and a verification that each take many intervals of their schedule. */
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { previousRelease } from '../../../chaos/process/released.ts';
 import { listHeaders } from '../../../src/backup/history/list.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { listRuns } from '../../../src/backup/site/runs.ts';
@@ -49,7 +49,7 @@ async function startSites(launcher = LAUNCHER) {
 }
 
 it.for(['this', 'the previous'])('omits a slow group, with a standby of %s version', TIMEOUT, async (version) => {
-  const root = version === 'this' ? null : await earlierVersion(PREVIOUS_LEVEL);
+  const root = version === 'this' ? null : await previousRelease();
   const sites = await startSites(root === null ? undefined : join(root, 'bin', basename(LAUNCHER)));
   const { cluster, second, primary, standby, info, create } = sites;
   const { api, context } = primary;

@@ -3,15 +3,12 @@ import { randomBytes } from 'node:crypto';
 import { chmodSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import type { StoreKeysView } from '../../../src/api/store-keys.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { type Cluster, newCluster, startCluster } from '../support/cluster.ts';
 import { doctor, finding, problems } from '../support/doctor.ts';
 import { NewNode } from '../support/new-node.ts';
-import { runToEnd } from '../support/processes.ts';
 import { follow, startReader } from '../support/reader.ts';
 import { eventually } from '../support/wait.ts';
 import { Writer } from '../support/writer.ts';
@@ -180,23 +177,5 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     await cluster.up('--nodes', '1');
     expect(await up(file)).toMatchObject(refusal('has no key'));
     expect(await cluster.cli(['store-key', 'ls'])).toMatchObject(refusal('not encrypted'));
-  });
-
-  longOnly(it)('make version 0.6.0 refuse the store', async () => {
-    const cluster = await startCluster({ nodes: 1, store: 'file', isEncrypted: true });
-    await cluster.down();
-    const before = changeTimes(cluster);
-    editConfig(cluster, 'n1', /^keyFile.*/m, '');
-    const node = new NewNode(cluster, 'n2');
-    node.prepare('n1');
-    const restore = [
-      join(await earlierVersion(6), 'bin/archipelago.js'),
-      'cluster',
-      'restore',
-      '--config',
-      node.config,
-    ];
-    expect((await runToEnd(process.execPath, restore)).stderr).toContain('has format 3');
-    expect(changeTimes(cluster)).toEqual(before);
   });
 });

@@ -9,7 +9,6 @@ const MIB = 1 << 20;
 
 daemonTest('an isolated node keeps its guests safe, and executes no abandoned command when it resumes', async () => {
   const cluster = await startCluster();
-  await eventually('the cluster is at level 5', async () => (await cluster.status()).level >= 5);
   await cluster.json('cluster', 'transfer-leader', 'n2');
   const [n1, n2] = [cluster.admin('n1'), cluster.admin('n2')];
   const moveTo = (name: string, to: string) => n2.request('migrateVolume', { name, body: { to } });

@@ -3,7 +3,7 @@ import { globSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
@@ -48,7 +48,7 @@ requireTools(['qemu-io'])('an interrupted shrink', () => {
   });
 
   it('is finished by the previous version', async () => {
-    const launcher = join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
+    const launcher = await previousLauncher();
     const cluster = await startCluster({ store: 'file', launcher });
     await cluster.terminate('n1');
     cluster.launcher = LAUNCHER;

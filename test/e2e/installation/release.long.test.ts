@@ -6,7 +6,7 @@ import { NAMESPACE_PREFIX } from '../../../chaos/ceph/cluster.ts';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { PREVIOUS_LEVEL, previousRelease } from '../../../chaos/process/released.ts';
 import { VERSION } from '../../../src/daemon/version.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -197,7 +197,7 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'ceph-20', 'fio'
 
     it('upgrades a Debian 12 host from the previous version under a running guest, and back', async ({ annotate }) => {
       const packages = temporaryDirectory();
-      const script = join(await earlierVersion(PREVIOUS_LEVEL), 'scripts/package.ts');
+      const script = join(await previousRelease(), 'scripts/package.ts');
       await run(process.execPath, [script, '--output', packages]);
       const host = await addHost(await Hosts.create(atTestEnd, 'debian-12'), `--bind-ro=${packages}:/mnt/packages`);
       await host.run(`cp /mnt/packages/*.deb .; apt-get install --yes ./archipelago_*.deb

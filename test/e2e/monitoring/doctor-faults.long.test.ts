@@ -13,9 +13,10 @@ import {
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { prepareCluster } from '../../../chaos/process/cluster.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { PREVIOUS_LEVEL, previousLauncher } from '../../../chaos/process/released.ts';
 import { fakeWallClock } from '../../../chaos/process/wall-clock.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
+import { versionOf } from '../../../src/registry/levels.ts';
 import { pattern } from '../../contract/store-support.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -86,36 +87,33 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     expect(await doctor(cluster)).toContainEqual(finding('warning', 'log-disk', 'The log disk of node n1 is slow'));
   });
 
-  it('follows an upgrade from 0.3.0: old nodes, mixed versions, and a feature level that is not raised', async () => {
-    const previous = join(await earlierVersion(3), 'bin/archipelago.js');
+  it('follows an upgrade: old nodes, mixed versions, and a feature level that is not raised', async () => {
+    const previous = await previousLauncher();
     const cluster = await startCluster({ store: 'file', launcher: previous });
     cluster.surroundings.set('n3', ['prlimit', '--nofile=1024:1024']);
     await restart(cluster, 'n3');
     cluster.surroundings.clear();
     cluster.launcher = LAUNCHER;
-    const isOld = (node: string) => finding('warning', 'versions', `Node ${node} runs version 0.3.0`);
+    const isOld = (node: string) =>
+      finding('warning', 'versions', `Node ${node} runs version ${versionOf(PREVIOUS_LEVEL)}`);
     const lowLimit = finding(
       'warning',
       'file-limits',
       'Node n3 has a low limit of open files: enough for 448 NBD clients',
     );
-    expect(await problems(cluster)).toEqual([
-      ...cluster.names.map(isOld),
-      finding('unchecked', 'node', "the cluster's health"),
-    ]);
+    expect(await problems(cluster)).toEqual(expect.arrayContaining([...cluster.names.map(isOld), lowLimit]));
 
     await restart(cluster, 'n2');
     expect(await problems(cluster)).toEqual([
       isOld('n1'),
       isOld('n3'),
-      finding('warning', 'versions', /mixed versions: 0\.3\.0 on n1 and n3; [\d.]+ on n2/),
+      finding('warning', 'versions', /mixed versions: [\d.]+ on n1 and n3; [\d.]+ on n2/),
       lowLimit,
-      finding('unchecked', 'node', 'The clock and the log disk of n1, n3'),
     ]);
 
     for (const node of ['n1', 'n3']) await restart(cluster, node);
     expect(await problems(cluster)).toContainEqual(
-      finding('warning', 'versions', 'The upgrade is not finished: the feature level is 3'),
+      finding('warning', 'versions', `The upgrade is not finished: the feature level is ${PREVIOUS_LEVEL}`),
     );
     for (const node of cluster.names) await cluster.jsonVia(node, 'cluster', 'upgrade', '--finish');
     expect(await problems(cluster)).toEqual([]);

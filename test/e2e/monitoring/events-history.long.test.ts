@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { forEachBounded } from '../../../src/base/index.ts';
 import { freePorts } from '../../../src/setup/local/ports.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
@@ -32,14 +32,11 @@ function setLabels(cluster: Cluster, node: string, value: string): Promise<unkno
   return cluster.admin(node).request('labelVolume', { name: 'first', body: Object.fromEntries(entries) });
 }
 
-daemonTest('the history survives a rolling upgrade from 0.3.0, and a rolling restart', async () => {
-  const cluster = await startCluster({ launcher: join(await earlierVersion(3), 'bin/archipelago.js') });
+daemonTest('the history survives a rolling upgrade, and a rolling restart', async () => {
+  const cluster = await startCluster({ launcher: await previousLauncher() });
   cluster.launcher = LAUNCHER;
-  expect((await cluster.cli(['events'], { via: 'n1' })).error?.message).toMatch(/older version/);
   await restart(cluster, 'n1');
-  const client = await new EventClient('1').connect(cluster.node('n1').adminSocket);
-  await eventually('the client is reset, because no peer has a history', () => client.names.includes('reset'));
-  const start = client.lastId;
+  const { lastId: start } = await cluster.admin('n1').request('listEvents');
   await cluster.createVolume('old', '1M');
   for (const node of ['n2', 'n3', 'n1']) await restart(cluster, node);
   await cluster.createVolume('new', '1M');
@@ -48,10 +45,7 @@ daemonTest('the history survives a rolling upgrade from 0.3.0, and a rolling res
     await hasCreated(resumed, 'new');
     expect(resumed.names).toEqual([]);
     expect(resumed.messages).toEqual(
-      expect.arrayContaining([
-        'Volume old (1M) was created',
-        expect.stringMatching(/^n2 started .* \(previously 0\.3/),
-      ]),
+      expect.arrayContaining(['Volume old (1M) was created', expect.stringMatching(/^n2 started .* \(previously /)]),
     );
   }
 });

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it, vi } from 'vitest';
 import { type FileService, serveObjects } from '../../../chaos/process/file-service.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { AdminClient } from '../../../src/api/client/client.ts';
 import { HEALTH_CODES } from '../../../src/api/health/codes.ts';
 import type { HealthView } from '../../../src/api/health/health.ts';
@@ -12,19 +12,11 @@ import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts';
-import { finding, problems } from '../support/doctor.ts';
 import { objectFaults, WORKER_FAULTS } from '../support/health/data-faults.ts';
 import { type Fault, ownDisk, PATIENCE } from '../support/health/fault.ts';
 import { gatewayFaults } from '../support/health/gateway-faults.ts';
 import { IO_FAULTS, moveToNamespace, prepareIoFaults } from '../support/health/io-faults.ts';
-import {
-  LONELY_JOIN,
-  MEMBER_FAULTS,
-  PARTIAL_UPGRADE,
-  previousLauncher,
-  UNFINISHED_UPGRADE,
-  UPGRADE_WITHOUT_PROBES,
-} from '../support/health/member-faults.ts';
+import { LONELY_JOIN, MEMBER_FAULTS, PARTIAL_UPGRADE, UNFINISHED_UPGRADE } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
 import { STANDBY_FAULTS } from '../support/health/standby-faults.ts';
 import {
@@ -36,7 +28,6 @@ import {
   STORE_FAULTS,
 } from '../support/health/store-faults.ts';
 import { UNREACHABLE_TARGET, VERSIONED_BUCKET } from '../support/health/target-faults.ts';
-import { LAUNCHER } from '../support/processes.ts';
 
 const STATUSES = ['ok', 'warning', 'critical'];
 const SINGLE = { store: 'file', nodes: 1, prepare: ownDisk('store') } as const;
@@ -134,23 +125,6 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
     const start = async (nodes: number) => startCluster({ ...SINGLE, nodes, launcher: await previousLauncher() });
     testFaults([PARTIAL_UPGRADE], () => start(3));
     testFaults([UNFINISHED_UPGRADE], () => start(1));
-  });
-
-  describe('of version 0.4.0', () => {
-    const start = async (nodes: number) =>
-      startCluster({ ...SINGLE, nodes, launcher: `${await earlierVersion(4)}/bin/archipelago.js` });
-    testFaults([UPGRADE_WITHOUT_PROBES], () => start(3));
-
-    it('are refused by `health`, and unchecked by `doctor`', async () => {
-      const cluster = await start(1);
-      cluster.launcher = LAUNCHER;
-      expect(await problems(cluster)).toEqual([
-        finding('warning', 'versions', 'Node n1 runs version 0.4.0'),
-        finding('unchecked', 'node', "the cluster's health"),
-      ]);
-      const { error } = await cluster.cli(['health']);
-      expect(error).toMatchObject({ code: 'conflict', message: expect.stringContaining('older version') });
-    });
   });
 });
 

@@ -1,18 +1,17 @@
-/** Online growth with a Linux guest, with libvirt, under load, and across an upgrade. */
+/** Online growth with a Linux guest, with libvirt, and under load. */
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { prepareLinux } from '../../../chaos/process/qemu/linux.ts';
 import { Machine } from '../../../chaos/process/qemu/machine.ts';
 import type { GuestShell } from '../../../chaos/process/qemu/shell.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { guestDisk, resizeInQemu, VM_GUIDE } from '../support/growth.ts';
 import { HOST_TOOLS } from '../support/hosts.ts';
-import { atTestEnd, LAUNCHER, runBeside } from '../support/processes.ts';
+import { atTestEnd, runBeside } from '../support/processes.ts';
 
 const MIB = 2 ** 20;
 const IN_ROOT = join(import.meta.dirname, '../support/hosts/in-root');
@@ -76,23 +75,6 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('QEMU', () => {
     }
     await guest.io('aio_flush');
     await qemuIo(cluster.uri('web', 'n1'), ...steps.map((step) => `read -P ${step} ${4 * step}M 4M`));
-  });
-
-  daemonTest('gets a guest export only once the upgrade from 0.6.0 is finished', async () => {
-    const cluster = await startCluster({ nodes: 1, launcher: join(await earlierVersion(6), 'bin/archipelago.js') });
-    await cluster.createVolume('web', '8M');
-    cluster.launcher = LAUNCHER;
-    const refusal = { error: { message: '--guest needs feature level 7, and the cluster is at 6' } };
-    expect(await cluster.cli(['volume', 'uri', 'web', '--guest'])).toMatchObject(refusal);
-    await cluster.terminate('n1');
-    await cluster.start('n1');
-    await cluster.ready();
-    const request = (query: { guest?: true }) => cluster.admin('n1').request('volumeUri', { name: 'web', query });
-    await expect(request({ guest: true })).rejects.toThrow('needs feature level 7');
-    expect(await request({})).not.toHaveProperty('guestExport');
-    await cluster.json('cluster', 'upgrade', '--finish');
-    const disk = await guestDisk(cluster, 'web', 'n1');
-    await grow(cluster, await Machine.start(atTestEnd, temporaryDirectory(), 'guest', disk, null), 16 * MIB);
   });
 });
 

@@ -1,9 +1,8 @@
-/** TLS clients and bitmaps across restarts, faults, the trash and a rolling upgrade, and grants in the dashboard. */
-import { existsSync, writeFileSync } from 'node:fs';
+/** TLS clients and bitmaps across restarts, faults and the trash, and grants in the dashboard. */
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { configureTls } from '../../../chaos/process/nbd-tls.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { attachText } from '../../../src/gateway/nbd/attaching.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -11,7 +10,7 @@ import { expectAccessible, openDashboard, shareBrowser } from '../support/browse
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { LAUNCHER, runBeside, runToEnd } from '../support/processes.ts';
+import { runBeside, runToEnd } from '../support/processes.ts';
 import { attach, button, card, field, sees } from '../support/volume-pages.ts';
 import { eventually } from '../support/wait.ts';
 
@@ -80,46 +79,6 @@ requireTools(['nbdinfo', 'nbdsh', 'qemu-io', 'openssl', 'chromium'])('NBD', () =
     await cluster.start('n1');
     await eventually('the start fails', () => cluster.logTails().includes('cannot use the TLS files of [nbd]'));
   });
-
-  daemonTest(
-    'an owner of version 0.3.0 fails a bitmap, and a downgrade keeps only connections without one',
-    async () => {
-      const previous = join(await earlierVersion(3), 'bin/archipelago.js');
-      const cluster = await startCluster({ launcher: previous });
-      cluster.launcher = LAUNCHER;
-      await restart(cluster, { addsFront: true });
-      await cluster.createVolume('disk', '16M', 'n2');
-      const [writer, { request }] = [await attach(cluster, 'disk', 'n2'), cluster.admin('n1')];
-      await writer.write(0, new Uint8Array(8 << 20).fill(1));
-      await request('snapshotVolume', { name: 'disk', body: { name: 'before' } });
-      await writer.trim(0, 4 << 20);
-      await request('snapshotVolume', { name: 'disk', body: { name: 'after' } });
-      const map = (name: string, node = 'n1') =>
-        runToEnd('nbdinfo', ['--map=qemu:dirty-bitmap:before', cluster.uri(name, node)]);
-      const trimmed = /^ +0 +4194304 +1 +dirty\n.*clean\n$/;
-      for (const node of ['n1', 'n2']) expect(await map('disk', node)).toMatchObject({ status: 1, stdout: '' });
-      expect((await map('after')).stdout).toMatch(trimmed);
-      await cluster.migrate('disk', 'n1');
-      expect((await map('disk')).stdout).toMatch(trimmed);
-      await expect(request('grantAccess', { name: 'disk', body: { client: 'c' } })).rejects.toThrow('feature level 4');
-
-      const marker = join(temporaryDirectory(), 'marker');
-      const script = `
-import os, time
-h.add_meta_context('qemu:dirty-bitmap:before')
-h.connect_uri('${cluster.uri('disk', 'n1')}')
-open('${marker}', 'w')
-while os.path.getsize('${marker}') == 0: time.sleep(0.05)
-h.pread(512, 0)`;
-      const [plain, withBitmap] = [await attach(cluster, 'disk', 'n1'), runBeside('nbdsh', ['-c', script])];
-      await eventually('libnbd connects', () => existsSync(marker));
-      cluster.launcher = previous;
-      await restart(cluster);
-      writeFileSync(marker, 'restarted');
-      expect([...(await plain.read(4 << 20, 1))]).toEqual([1]);
-      expect((await withBitmap).stderr).toContain('nbd_pread');
-    },
-  );
 
   daemonTest('the dashboard grants and revokes access', async () => {
     const { cluster, id, admits } = await startWithTls(1);

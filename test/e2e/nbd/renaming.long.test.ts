@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { volumeSheet } from '../../../src/gateway/cli/views.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -128,19 +128,15 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () =
     await byId.close();
   });
 
-  daemonTest('is reserved for a guest of version 0.5.0 once the upgrade is finished', async () => {
-    const cluster = await startCluster({ launcher: join(await earlierVersion(5), 'bin/archipelago.js') });
+  daemonTest('is reserved for a guest that has attached before a rolling upgrade', async () => {
+    const cluster = await startCluster({ launcher: await previousLauncher() });
     await create(cluster);
     const guest = await startIdleGuest(cluster, 'web');
     cluster.launcher = LAUNCHER;
-    const upgrade = async (node: string) => {
+    for (const node of cluster.names) {
       await cluster.terminate(node);
       await cluster.up();
-    };
-    await upgrade('n2');
-    expect((await rename(cluster, 'web', 'old', 'n2')).warnings).toEqual([expect.stringContaining('whichever')]);
-    await rename(cluster, 'old', 'web', 'n2');
-    for (const node of ['n1', 'n3']) await upgrade(node);
+    }
     await guest.write();
     await cluster.json('cluster', 'upgrade', '--finish');
     await rename(cluster, 'web', 'old');

@@ -15,7 +15,7 @@ import {
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { MappedHost, type MarkedVolume, volumeService } from '../../../chaos/process/mapped-host.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { publish, unpublish } from '../../../src/integrations/csi/target-mounts.ts';
@@ -54,7 +54,12 @@ async function reuseNumber(host: MappedHost, volume: MarkedVolume) {
   return foreign;
 }
 
-const releasedLauncher = async () => join(await earlierVersion(6), 'bin/archipelago.js');
+/** Maps `disk` with the previous release, and leaves a record as version 0.6.0 has written it. */
+async function mapWithoutIdentity({ host, volume, map }: Awaited<ReturnType<typeof startHost>>): Promise<string> {
+  const device = await map(await previousLauncher());
+  host.editRecord(volume, { diskseq: null, boot: null });
+  return device;
+}
 
 requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume', () => {
   daemonTest('is unmapped although a container has copied its mounts, and never gets a foreign device', async () => {
@@ -226,7 +231,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
       const provider = installProvider(host.home, cluster.node('n1').adminSocket);
       const environment = { VOL_NAME: 'd', ARCHIPELAGO_MAPPED: host.directory };
       const call = async (action: string) => (await run(join(provider, action), [], { environment })).split('\n')[0]!;
-      const device = await map(await releasedLauncher());
+      const device = await map(await previousLauncher());
       await host.startContainer();
       await run('losetup', ['--detach', device]);
       const foreign = await reuseNumber(host, volume);
@@ -238,10 +243,11 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     },
   );
 
-  longOnly(daemonTest)('of version 0.6.0 is listed and unmapped, with its helper running or dead', async () => {
-    const { host, volume, map, expectNothingLeft } = await startHost();
+  longOnly(daemonTest)('with a record of version 0.6.0 is unmapped, with its helper running or dead', async () => {
+    const started = await startHost();
+    const { host, volume, map, expectNothingLeft } = started;
     for (const kept of [true, false]) {
-      const device = await map(await releasedLauncher());
+      const device = await mapWithoutIdentity(started);
       await host.startContainer();
       expect(await map()).toBe(device);
       if (!kept) await host.killHelper(volume);
@@ -251,26 +257,9 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     }
   });
 
-  longOnly(daemonTest)('gets rid of a helper of version 0.6.0 that has outlived its device', async () => {
+  longOnly(daemonTest)('is listed and unmapped by the previous release, with its helper running or dead', async () => {
     const { host, volume, map, expectNothingLeft } = await startHost();
-    for (const command of ['map', 'unmap']) {
-      const device = await map(await releasedLauncher());
-      await host.startContainer();
-      await run('losetup', ['--detach', device]);
-      await eventually('the device is gone', () => host.devicesOf(volume).length === 0);
-      // It probably gets the number that the helper would detach.
-      const foreign = await reuseNumber(host, volume);
-      expect([host.helpers().length, await host.json(['mapped'])]).toEqual([1, []]);
-      if (command === 'map') expect(await host.markOn(await map())).toBe('disk');
-      await host.json(['unmap', 'disk']);
-      await expectNothingLeft();
-      expect(foreign.isIntact()).toBe(true);
-    }
-  });
-
-  longOnly(daemonTest)('is listed and unmapped by version 0.6.0, with its helper running or dead', async () => {
-    const { host, volume, map, expectNothingLeft } = await startHost();
-    const launcher = await releasedLauncher();
+    const launcher = await previousLauncher();
     for (const kept of [true, false]) {
       const device = await map();
       await host.startContainer();

@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from 'vitest';
 import { blocksOf } from '../../../chaos/fixtures/manual.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { previousRelease } from '../../../chaos/process/released.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { requireTools } from '../../support/tools.ts';
 import { NEXT_VERSION } from '../support/debian-package.ts';
@@ -68,7 +68,7 @@ requireTools([...HOST_TOOLS, ...PRODUCT_IMAGE_TOOLS, 'kubernetes-packages', 'hel
   let hasFailed = false;
   afterAll(() => ending.run());
   beforeAll(async () => {
-    const [previous, next] = [await earlierVersion(PREVIOUS_LEVEL), mkdtempSync(join(tmpdir(), 'next-version-'))];
+    const [previous, next] = [await previousRelease(), mkdtempSync(join(tmpdir(), 'next-version-'))];
     ending.add(() => rmSync(next, { recursive: true }));
     writeNextVersion(next);
     site = await Site.create(ending.add, { first: VERSIONS.first }, { hostCount: 2, programs: { previous, next } });

@@ -4,7 +4,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { readRecord } from '../../../src/integrations/host-device/record.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
@@ -55,8 +55,8 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('a host device', () => {
     expect(await cluster.info('second')).toMatchObject({ allocatedBytes: 0 });
   });
 
-  daemonTest('of version 0.5.0 keeps working after the upgrade', async () => {
-    const launcher = join(await earlierVersion(5), 'bin/archipelago.js');
+  daemonTest('of the previous release keeps working after the upgrade', async () => {
+    const launcher = await previousLauncher();
     const { cluster, map, device } = await startWithDevice({ launcher });
     await cluster.down();
     cluster.launcher = LAUNCHER;

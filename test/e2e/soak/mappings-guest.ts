@@ -20,7 +20,7 @@ export interface GuestPlan {
   readonly clusterId: string;
   /** The node's open of the first volume. */
   readonly opening: number;
-  /** The root of version 0.6.0. */
+  /** The root of the previous release. */
   readonly released: string;
   readonly minutes: number;
   readonly seed: number;

@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { serveGuests } from '../../../chaos/process/devices.ts';
 import { volumeService } from '../../../chaos/process/mapped-host.ts';
 import { runInGuest } from '../../../chaos/process/qemu/shared-root.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousRelease } from '../../../chaos/process/released.ts';
 import { soak, VOLUME_NAMES } from '../../../chaos/process/soaks/mappings.ts';
 import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
@@ -23,7 +23,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs'])('this machine', () => {
 });
 
 requireTools(['root', 'perl', 'losetup', 'qemu-system-x86_64', 'guest-packages'])('the nbd driver', () => {
-  it('passes that soak, and shares devices with version 0.6.0', { timeout }, async () => {
+  it('passes that soak, and shares devices with the previous release', { timeout }, async () => {
     const cluster = await startCluster({ nodes: 1 });
     const server = await serveGuests(cluster);
     const volumes = await Promise.all(VOLUME_NAMES.map((name) => volumeService(cluster).createVolume(name, 'marked')));
@@ -35,7 +35,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-system-x86_64', 'guest-packages']
         server,
         minutes: soak.minutes,
         seed: SEED,
-        released: await earlierVersion(6),
+        released: await previousRelease(),
       },
       clusterId: (await api('identity')).clusterId!,
       opening: openings['n1']!,

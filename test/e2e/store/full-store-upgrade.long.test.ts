@@ -1,10 +1,7 @@
-/** A store that ran full under version 0.3.0, and therefore has no reserve. */
+/** A store that ran full without a reserve, as version 0.3.0 has left it. */
 import { randomBytes } from 'node:crypto';
-import { statSync, truncateSync } from 'node:fs';
-import { join } from 'node:path';
+import { rmSync, statSync, truncateSync } from 'node:fs';
 import { expect } from 'vitest';
-import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { expectBytes } from '../../contract/store-support.ts';
 import { fillUp, mountSmall } from '../../support/small-disk.ts';
@@ -23,7 +20,6 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mou
       const disk = mountSmall('tmpfs', 64 * MIB, atTestEnd);
       const foreign = `${disk}/foreign`;
       const cluster = await newCluster();
-      cluster.launcher = join(await earlierVersion(3), 'bin/archipelago.js');
       await cluster.up('--store-directory', `${disk}/store`);
       const account = await objectAccount(cluster);
       const body = randomBytes(4 * MIB);
@@ -36,8 +32,8 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mou
         await guest.close();
       }
       await cluster.killAll();
+      rmSync(`${disk}/store/reserve`, { recursive: true });
       fillUp(foreign);
-      cluster.launcher = LAUNCHER;
       await cluster.up();
 
       const refusal = { code: 'no-space', hint: expect.stringContaining('free 2 MiB') };

@@ -7,7 +7,7 @@ import { SweptRados } from '../../../chaos/damage/rados-store.ts';
 import { type Cluster, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { type FileService, requestObject, serveObjects, USER } from '../../../chaos/process/file-service.ts';
 import { LAUNCHER, run } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import type { ScrubView } from '../../../src/api/admin.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
@@ -115,8 +115,8 @@ const REPAIRS = Object.entries({
   'are healed under attached guests, also on a paused node': healUnderGuests,
 });
 
-daemonTest('an upload heals the clone on a node of version 0.4.0', async () => {
-  const cluster = await startCluster({ store: 'file', launcher: join(await earlierVersion(4), 'bin/archipelago.js') });
+daemonTest('an upload heals the clone on a node of the previous release', async () => {
+  const cluster = await startCluster({ store: 'file', launcher: await previousLauncher() });
   await cluster.terminate('n1');
   cluster.launcher = LAUNCHER;
   await cluster.start('n1');

@@ -39,7 +39,6 @@ export async function sealIsolatedOwner(
   cluster: Cluster,
   { beforeCommand = (): unknown => undefined, beforeReads = (): unknown => undefined } = {},
 ): Promise<void> {
-  await eventually('the cluster is at level 4', async () => (await cluster.status()).level >= 4);
   const admin = cluster.admin('n1');
   const call = (node: string, volume: string, [method, path, body]: Call) =>
     cluster.admin(node).call(method, `/v1/volumes/${volume}${path}`, body);

@@ -1,13 +1,7 @@
-/**
- * An earlier version and this one in one cluster: a rolling upgrade, a rollback, and the end of the upgrade, under
- * clients of a volume and of objects.
- */
-import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type FileService, requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { type EarlierLevel, earlierVersion } from '../../../chaos/process/released.ts';
-import { supports } from '../../../src/base/index.ts';
+import { PREVIOUS_LEVEL, previousLauncher } from '../../../chaos/process/released.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { type Cluster, startCluster } from './cluster.ts';
 import { type NodeName, replaceNodes } from './rolling-upgrade.ts';
@@ -47,38 +41,11 @@ async function expectCommands(cluster: Cluster, via: string, owner: string): Pro
   }
 }
 
-/** At level 6, no node may ignore an option of version 0.7.0. n1 has this version, and n3 has 0.6.0. */
-async function expectCloneOptions(cluster: Cluster): Promise<void> {
-  const [current, previous] = [cluster.admin('n1'), cluster.admin('n3')];
-  const [name, file, labels] = ['clone', '/demo/docs/object-0', { project: 'a' }];
-  const snapshot = (await current.request('snapshotVolume', { name: 'disk', body: { name: 'disk@source' } })).name;
-  for (const [{ request }, refusal] of [
-    [current, /needs feature level 7/],
-    [previous, /Unrecognized key|Invalid option|there is no POST/],
-  ] as const) {
-    for (const send of [
-      () => request('cloneFile', { body: { name, file, format: 'qcow2' } }),
-      () => request('cloneFile', { body: { name, file, labels } }),
-      () => request('cloneSnapshot', { name: snapshot, body: { name, labels } }),
-      () => request('cloneVolume', { name: 'disk', body: { name } }),
-      () => request('publishSnapshot', { name: snapshot, body: { file: '/demo/docs/published' } }),
-      () => request('createToken', { body: { name, role: 'operator', buckets: ['/demo/docs'], mayPublish: true } }),
-    ])
-      await expect(send()).rejects.toThrow(refusal);
-  }
-  const body = { name, file, format: 'raw', account: null } as const;
-  await expect(previous.request('cloneFile', { body })).rejects.toThrow("'account' in the body");
-  await current.request('cloneFile', { body });
-  expect((await previous.request('volumeInfo', { name })).labels).toEqual({});
-  await expect(previous.request('listHosts')).rejects.toThrow('older version');
-  expect(await current.request('listHosts')).toMatchObject([{ nodes: cluster.names }]);
-}
-
 /** `rolled` limits the nodes that change their version under load. The others do so while the cluster is stopped. */
-export async function expectUpgradeAndRollback(level: EarlierLevel, rolled?: readonly NodeName[]): Promise<void> {
-  const previous = join(await earlierVersion(level), 'bin/archipelago.js');
+export async function expectUpgradeAndRollback(rolled?: readonly NodeName[]): Promise<void> {
+  const previous = await previousLauncher();
   const cluster = await startCluster({ launcher: previous });
-  expect((await cluster.status()).level).toBe(level);
+  expect((await cluster.status()).level).toBe(PREVIOUS_LEVEL);
   await cluster.createVolume('disk', '32M', 'n1');
   const service = await serveObjects(cluster, 'docs');
   const objects: string[] = [];
@@ -101,23 +68,21 @@ export async function expectUpgradeAndRollback(level: EarlierLevel, rolled?: rea
 
   const expectMixedCluster = async (replaced: string) => {
     await uploadAndRead();
-    const withoutLoad = cluster.names.filter((node) => !supports(level, 'diagnostics') && node > replaced);
-    await eventually('every node that can report its load does so', async () => {
+    await eventually('every node reports its load', async () => {
       const { missing } = await cluster.admin('n1').request('clusterLoad');
-      return String(missing) === String(withoutLoad);
+      return missing.length === 0;
     });
     if (replaced === 'n3') return;
     await expectCommands(cluster, replaced, 'n3');
     await expectCommands(cluster, 'n3', replaced);
-    if (level === 6 && replaced === 'n1') await expectCloneOptions(cluster);
     const { error } = await cluster.cli(['cluster', 'upgrade', '--finish'], { via: 'n1' });
     expect(error, replaced).toMatchObject({
       code: 'conflict',
-      message: expect.stringContaining(`"n3" (${versionOf(level)})`),
+      message: expect.stringContaining(`"n3" (${versionOf(PREVIOUS_LEVEL)})`),
     });
   };
   await replaceNodes(cluster, LAUNCHER, writer, expectMixedCluster, rolled);
-  expect(await cluster.json('cluster', 'upgrade')).toMatchObject({ level: level, latestLevel: LATEST_LEVEL });
+  expect(await cluster.json('cluster', 'upgrade')).toMatchObject({ level: PREVIOUS_LEVEL, latestLevel: LATEST_LEVEL });
   await replaceNodes(cluster, previous, writer, uploadAndRead, rolled);
   writer.expectTheEnd();
   await writer.pause();
@@ -126,7 +91,7 @@ export async function expectUpgradeAndRollback(level: EarlierLevel, rolled?: rea
 
   cluster.launcher = LAUNCHER;
   await cluster.up('--keep-level');
-  expect((await cluster.status()).level).toBe(level);
+  expect((await cluster.status()).level).toBe(PREVIOUS_LEVEL);
   expect(await cluster.json('cluster', 'upgrade', '--finish')).toEqual({ level: LATEST_LEVEL });
   for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
   await expectObjects();
@@ -135,6 +100,6 @@ export async function expectUpgradeAndRollback(level: EarlierLevel, rolled?: rea
   cluster.launcher = previous;
   await cluster.start('n1');
   await eventually('the previous version logs why it exits', () =>
-    cluster.logTails().includes(`has format version ${LATEST_LEVEL}; this program knows up to ${level}`),
+    cluster.logTails().includes(`has format version ${LATEST_LEVEL}; this program knows up to ${PREVIOUS_LEVEL}`),
   );
 }

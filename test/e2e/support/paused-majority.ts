@@ -22,7 +22,6 @@ interface Guest {
  */
 export async function pauseMajority(outageMs: number): Promise<number> {
   const cluster = await startCluster();
-  await eventually('the cluster is at level 4', async () => (await cluster.status()).level >= 4);
   const guests: Guest[] = [];
   for (const [seed, node] of ['n1', 'n2'].entries()) {
     const volume = `at-${node}`;

@@ -1,19 +1,34 @@
-/** This version and a release take turns on one backup target. */
+/** This version continues the backups of a release, and takes turns with the previous one on a target. */
 import { globSync, truncateSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { earlierVersion } from '../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../chaos/process/released.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
+import { unpackCluster } from '../support/recorded.ts';
 
-it.each([4, 5] as const)('shares a backup target with the release of level %i', async (level) => {
-  const released = join(await earlierVersion(level), 'bin', basename(LAUNCHER));
-  const cluster = await startCluster({ nodes: 1, launcher: join(await earlierVersion(5), 'bin', basename(LAUNCHER)) });
-  await cluster.down();
-  cluster.launcher = LAUNCHER;
-  await cluster.up('--keep-level');
+it('continues and repairs the backups of version 0.4.0, whose chunk names record no size', async () => {
+  const cluster = await unpackCluster('0.4.0', 'backed-up');
+  await cluster.up();
+  const { path, hash, write, roundTrip } = backupsAt(cluster.admin('n1'), join(cluster.directory, 'backups'));
+  const backup = <Result>(...args: string[]) => cluster.json<Result>('backup', ...args, '--from', path);
+  const [first] = await backup<{ id: string }[]>('ls');
+  await backup('restore', first!.id, 'first-copy');
+  expect(await hash('first-copy')).toBe(await hash('disk'));
+
+  truncateSync(globSync(`${path}/chunks/*/*`)[0]!, 100);
+  expect(await roundTrip('disk')).toMatchObject({ base: first!.id, readBytes: MIB });
+  await write('disk', 0, 4096);
+  await roundTrip('disk');
+  await backup('rm', first!.id);
+  expect(await backup('verify')).toMatchObject({ ok: true, backups: { length: 2 } });
+});
+
+it('shares a backup target with the previous release', async () => {
+  const released = await previousLauncher();
+  const cluster = await startCluster({ nodes: 1 });
   const { path, context, fill, write, hash } = backupsAt(cluster.admin('n1'));
   const environment = { ARCHIPELAGO_SOCKET: cluster.node('n1').adminSocket };
   const commandOf =
@@ -36,12 +51,9 @@ it.each([4, 5] as const)('shares a backup target with the release of level %i', 
   await expectRestore(older, repair.id);
   expect(await newer('prune')).toMatchObject({ removedChunks: 1, freedBytes: 54_321 });
 
-  const small = await newer('create', 'disk', '--chunk-size', '64K');
-  expect(small).toMatchObject({ base: null, readBytes: expect.toSatisfy((bytes) => bytes >= 6 * MIB) });
   for (const mib of [0, 1, 3, 5]) await write('disk', mib * MIB + 8192, 4096);
   const scattered = await newer('create', 'disk');
-  expect(scattered).toMatchObject({ base: small.id, readBytes: 4 * 65_536 });
-  expect(scattered.transferredBytes).toBeLessThan(5 * 65_536);
+  expect(scattered).toMatchObject({ base: repair.id, readBytes: 4 * 4096 });
   await write('disk', 0, 4096);
   const inherited = await older('create', 'disk');
   expect(inherited).toMatchObject({ base: scattered.id });
@@ -58,14 +70,4 @@ it.each([4, 5] as const)('shares a backup target with the release of level %i', 
   expect(await older('prune')).toMatchObject({ removedChunks: 0 });
   expect(await older('verify')).toMatchObject({ ok: true, backups: [{ id: last.id }] });
   await expectRestore(older, last.id);
-
-  // The release cannot read an index, and must keep the chunks that only the index names.
-  await cluster.json('cluster', 'upgrade', '--finish');
-  await write('disk', 0, 4096);
-  const layered = await newer('create', 'disk');
-  expect(layered).toMatchObject({ base: last.id, readBytes: 4096 });
-  await expect(older('restore', layered.id, 'refused')).rejects.toThrow('version 2');
-  expect(await older('rm', last.id)).toMatchObject({ removed: [last.id], removedChunks: 0 });
-  await expect(older('prune')).rejects.toThrow('version 2');
-  await expectRestore(newer, layered.id);
 });

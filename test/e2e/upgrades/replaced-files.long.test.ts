@@ -8,7 +8,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { type FileService, requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { PREVIOUS_LEVEL, previousRelease } from '../../../chaos/process/released.ts';
 import { VERSION } from '../../../src/daemon/version.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { requireTools } from '../../support/tools.ts';
@@ -82,7 +82,7 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
   it('of the previous version keeps serving, and asks for a restart to run jobs', async () => {
     const version = versionOf(PREVIOUS_LEVEL);
     await mockS3Endpoint();
-    const { cluster, home } = await startInstalled(await earlierVersion(PREVIOUS_LEVEL));
+    const { cluster, home } = await startInstalled(await previousRelease());
     const target = temporaryDirectory();
     await cluster.json('volume', 'label', 'disk', 'backup=yes');
     const schedule = ['--label', 'backup=yes', '--cron', '@yearly', '--keep', '1', '--to', target];
@@ -125,7 +125,7 @@ requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () =
   });
 
   it('of the previous version asks for a restart to adopt', async () => {
-    const { cluster, home } = await startInstalled(await earlierVersion(PREVIOUS_LEVEL));
+    const { cluster, home } = await startInstalled(await previousRelease());
     await cluster.down();
     await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
     await cluster.up();

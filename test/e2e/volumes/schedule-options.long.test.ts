@@ -3,7 +3,6 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { LAUNCHER } from '../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../chaos/process/released.ts';
 import type { ScheduleDetails } from '../../../src/api/admin.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
@@ -81,18 +80,6 @@ daemonTest('a schedule prunes a target that has moved, and leaves a replaced one
   expect(await schedule('run s --failed')).toContain('no failed run');
   rmSync(other, { recursive: true });
   expect(await schedule('update s --to', other)).toContain('backup init');
-});
-
-daemonTest('the CLI manages the schedules of a 0.4.0 node, and names the options that it lacks', async () => {
-  const cluster = await startCluster({ nodes: 1, launcher: join(await earlierVersion(4), 'bin/archipelago.js') });
-  const schedule = scheduleCli(cluster);
-  expect(await schedule('create s --label a=b --keep 1 --cron', '0\t0 1 1 *')).toContain('The first run is at');
-  expect(await schedule('update s --keep 2')).toContain('The next run is at');
-  expect(await schedule('run s')).toContain('Created 0 snapshots');
-  expect(await schedule('info s')).toContain('2 snapshots of each volume');
-  expect(await schedule('ls')).toContain('no volumes');
-  for (const line of ['create t --all --cron @daily --keep 1', 'update s --to /b', 'pause s', 'run s --failed'])
-    expect(await schedule(line)).toContain('needs feature level 5, and the cluster is at 4');
 });
 
 daemonTest('a schedule warns of a disk that lacks the account of its VM', async () => {

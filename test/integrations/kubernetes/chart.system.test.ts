@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import { run } from '../../../chaos/process/programs.ts';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../chaos/process/released.ts';
+import { previousRelease } from '../../../chaos/process/released.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { VERSION } from '../../../src/daemon/version.ts';
 import { runCli } from '../../../src/gateway/cli/run.ts';
@@ -155,7 +155,7 @@ requireTools(['helm'])('the Helm chart', () => {
   });
 
   it("upgrades with only the previous chart's values, and keeps its template of the device helpers", async () => {
-    const previous = join(await earlierVersion(PREVIOUS_LEVEL), CHART);
+    const previous = join(await previousRelease(), CHART);
     // `--reuse-values` replaces the chart's defaults with those of the installed one.
     const reused = mkdtempSync(join(tmpdir(), 'arch-chart-'));
     onTestFinished(() => rmSync(reused, { recursive: true }));

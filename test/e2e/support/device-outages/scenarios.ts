@@ -4,7 +4,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LAUNCHER } from '../../../../chaos/process/programs.ts';
-import { earlierVersion } from '../../../../chaos/process/released.ts';
+import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { eventually, sleep } from '../../../../chaos/process/wait.ts';
 import { IO_TIMEOUT_MS, OutageHost, type Setting, type Writer } from './host.ts';
 
@@ -12,7 +12,7 @@ import { IO_TIMEOUT_MS, OutageHost, type Setting, type Writer } from './host.ts'
 const FULL_STORE_MS = 2 * 10_000 + IO_TIMEOUT_MS;
 const FORCE = /archipelago volume unmap --force/;
 
-export const launcherWithTimeLimit = async () => join(await earlierVersion(7), 'bin/archipelago.js');
+export const launcherWithTimeLimit = previousLauncher;
 
 /** Lets the outage last for at least three times `ioTimeoutMs`, during which `observe` runs. */
 async function outlast(writers: readonly Writer[], observe?: () => Promise<void>, ms = 3 * IO_TIMEOUT_MS) {

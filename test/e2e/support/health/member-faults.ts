@@ -1,11 +1,6 @@
-/** Faults of the members of a cluster, and of their versions. */
-import { join } from 'node:path';
-import { earlierVersion, PREVIOUS_LEVEL } from '../../../../chaos/process/released.ts';
 import type { Cluster } from '../cluster.ts';
 import { LAUNCHER } from '../processes.ts';
 import { type Fault, freeze, pauseProcess, reconfigure, restart } from './fault.ts';
-
-export const previousLauncher = async () => join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
 
 async function kill(cluster: Cluster, ...nodes: string[]) {
   await cluster.kill(...nodes);
@@ -96,11 +91,6 @@ export const PARTIAL_UPGRADE: Fault = {
   findings: { 'versions-mixed': 'warning' },
   affects: 'n3',
   cause: beginUpgrade,
-};
-
-export const UPGRADE_WITHOUT_PROBES: Fault = {
-  ...PARTIAL_UPGRADE,
-  findings: { ...PARTIAL_UPGRADE.findings, 'check-unsupported': 'note' },
 };
 
 export const UNFINISHED_UPGRADE: Fault = {

@@ -1,6 +1,7 @@
 /** Faults of the processes, limits and certificates of a single node. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
 import { hasFront } from '../../../../src/daemon/front/link.ts';
 import { maxNbdClients } from '../../../../src/daemon/open-files.ts';
@@ -10,7 +11,6 @@ import type { Cluster } from '../cluster.ts';
 import { LAUNCHER, run } from '../processes.ts';
 import { eventually } from '../wait.ts';
 import { configOf, type Fault, pauseProcess, reconfigure, restart } from './fault.ts';
-import { previousLauncher } from './member-faults.ts';
 
 const OPEN_FILES = 200;
 
