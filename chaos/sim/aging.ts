@@ -1,13 +1,13 @@
 /** What the scenarios share to reach aged blocks with little data, and the counters that prove that they do. */
 
 import type { Clock, Prng } from '../../src/base/index.ts';
-import { type BlockEntry, MAX_SOURCES, PageCache } from '../../src/mapper/index.ts';
+import { hasBitmapForm, MAX_SOURCES, PageCache } from '../../src/mapper/index.ts';
 import { ReadAheadBudget } from '../../src/volume/index.ts';
 import type { Block } from '../../src/volume/serving/block.ts';
 import type { MergeCandidate } from '../../src/volume/serving/merge-candidates.ts';
 import type { ServedVolume } from '../../src/volume/serving/served-volume.ts';
 import type { Volumes } from '../../src/volume/volumes.ts';
-import { checkReleasedEntry, checkReleasedPage, needsExtents } from '../checkers/formats-follow-level.ts';
+import type { OldGenerations } from '../fixtures/old-volume.ts';
 
 /** A leaf splits once a block has a few extents. */
 export const TINY_LEAVES = { leafBytes: 64 };
@@ -30,10 +30,12 @@ export function isFolding({ exclusive, growing, sources }: Block): boolean {
   return exclusive && growing !== null && sources.length === MAX_SOURCES;
 }
 
-/** Observes what owners store, and checks it against the feature level. It does not change the run. */
+/** Observes what owners store. It does not change the run. */
 export class AgingWatch {
   readonly counts = {
-    entriesBelowLevel5: 0,
+    changesOfOldPageEntries: 0,
+    changesOfOldJournalEntries: 0,
+    bitmapEntries: 0,
     extentEntries: 0,
     folds: 0,
     mergesOfExtents: 0,
@@ -42,66 +44,53 @@ export class AgingWatch {
     copiesAhead: 0,
     readAheadHits: 0,
   };
-  private readonly allowsExtents: () => boolean;
-  private readonly fail: (violation: unknown) => void;
-
-  constructor(allowsExtents: () => boolean, fail: (violation: unknown) => void) {
-    this.allowsExtents = allowsExtents;
-    this.fail = fail;
-  }
+  /** Set if the run starts with a volume of an old release. */
+  oldGenerations: OldGenerations | null = null;
 
   watch(served: ServedVolume): void {
     const { counts } = this;
     const { map } = served;
     const [blocks, copyAhead, readAhead] = [served['blocks'], served['copyAhead'], served['readAhead']];
-    map.recordChange = this.before(map, map.recordChange, (change) => {
-      if (change.kind === 'partial') this.observeEntry(change.index, change.entry);
+    map.recordChange = before(map, map.recordChange, (change) => {
+      if (change.kind === 'partial') counts[hasBitmapForm(change.entry) ? 'bitmapEntries' : 'extentEntries']++;
       if (change.kind === 'partial' || change.kind === 'plain') this.observeChange(blocks.get(change.index));
     });
-    map.store.writePage = this.before(map.store, map.store.writePage, (_generation, _sequence, bytes) => {
-      if (!this.allowsExtents()) checkReleasedPage(bytes);
+    map.store.writePage = before(map.store, map.store.writePage, (_generation, _sequence, bytes) => {
       if (bytes[PAGE_FORM_OFFSET] === SPLIT_LEAF_FORM) counts.splitLeaves++;
     });
-    blocks['fence'] = this.before(blocks, blocks['fence'], ({ entry }) => {
-      if (needsExtents(entry)) counts.fencesOfExtents++;
+    blocks['fence'] = before(blocks, blocks['fence'], ({ entry }) => {
+      if (!hasBitmapForm(entry)) counts.fencesOfExtents++;
     });
-    copyAhead['copy'] = this.before(copyAhead, copyAhead['copy'], () => counts.copiesAhead++);
-    if (readAhead) readAhead['respond'] = this.before(readAhead, readAhead['respond'], () => counts.readAheadHits++);
-  }
-
-  private observeEntry(index: number, entry: BlockEntry): void {
-    if (!this.allowsExtents()) {
-      this.counts.entriesBelowLevel5++;
-      checkReleasedEntry(index, entry);
-    } else if (needsExtents(entry)) this.counts.extentEntries++;
+    copyAhead['copy'] = before(copyAhead, copyAhead['copy'], () => counts.copiesAhead++);
+    if (readAhead) readAhead['respond'] = before(readAhead, readAhead['respond'], () => counts.readAheadHits++);
   }
 
   /** The block still has its previous entry. */
   private observeChange(block: Block | undefined): void {
-    if (!block?.partial || !needsExtents(block.partial)) return;
-    if (isFolding(block)) this.counts.folds++;
+    if (!block?.partial) return;
+    const { generation } = block.partial.sources[0];
+    if (hasBitmapForm(block.partial)) {
+      if (generation === this.oldGenerations?.inPage) this.counts.changesOfOldPageEntries++;
+      if (generation === this.oldGenerations?.inJournal) this.counts.changesOfOldJournalEntries++;
+    } else if (isFolding(block)) this.counts.folds++;
     else if (block.growing === null && block.merge !== null) this.counts.mergesOfExtents++;
-  }
-
-  /** Returns a method that calls `observe` first. The product would turn a violation into an I/O error. */
-  private before<Parameters extends unknown[], Result>(
-    target: object,
-    method: (...parameters: Parameters) => Result,
-    observe: NoInfer<(...parameters: Parameters) => unknown>,
-  ): (...parameters: Parameters) => Result {
-    return (...parameters) => {
-      try {
-        observe(...parameters);
-      } catch (violation) {
-        this.fail(violation);
-      }
-      return method.apply(target, parameters);
-    };
   }
 }
 
-/** Returns a merge of some of the candidate's sources, where its entry allows that. */
+/** Returns a method that calls `observe` first. */
+function before<Parameters extends unknown[], Result>(
+  target: object,
+  method: (...parameters: Parameters) => Result,
+  observe: NoInfer<(...parameters: Parameters) => unknown>,
+): (...parameters: Parameters) => Result {
+  return (...parameters) => {
+    observe(...parameters);
+    return method.apply(target, parameters);
+  };
+}
+
+/** Returns a merge of some of the candidate's sources. */
 export function withSomeSources(candidate: MergeCandidate, prng: Prng): MergeCandidate {
-  const sources = candidate.isDivisible ? candidate.sources.filter(() => prng.chance(0.3)) : [];
+  const sources = candidate.sources.filter(() => prng.chance(0.3));
   return sources.length > 0 ? { ...candidate, sources } : candidate;
 }

@@ -35,7 +35,6 @@ export interface StoreRole {
   readonly isolatesStreams?: true;
   /** Makes the process use the disk cache, which keeps its digests in this directory. */
   readonly diskCacheHome?: Pin;
-  readonly allowsLinkFences?: () => boolean;
   readonly errorDescriptor?: number | undefined;
 }
 

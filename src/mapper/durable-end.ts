@@ -6,8 +6,6 @@ import { type Clock, type Log, SerialQueue, type Timer } from '../base/index.ts'
 import type { LogEnd } from '../registry/index.ts';
 
 export interface EndRecorder {
-  /** False below the feature level that introduced the record. */
-  readonly isEnabled: () => boolean;
   readonly record: (end: LogEnd) => Promise<unknown>;
   /** Null if the owner calls `note` periodically itself, as the owner of the object index does. */
   readonly clock: Clock | null;
@@ -37,7 +35,7 @@ export class DurableEnd {
   advance(end: LogEnd): void {
     const { recorder } = this;
     this.durable = end;
-    if (end === this.recorded || !recorder?.isEnabled()) return;
+    if (end === this.recorded || recorder === null) return;
     if (end.segment !== this.announcedSegment) this.recordInBackground();
     else this.timer ??= recorder.clock?.setTimer(RECORD_END_MS, () => this.recordInBackground()) ?? null;
     this.announcedSegment = end.segment;
@@ -60,7 +58,7 @@ export class DurableEnd {
   record(): Promise<void> {
     return this.turns.run(async () => {
       const { recorder, durable } = this;
-      if (durable === null || durable === this.recorded || !recorder?.isEnabled()) return;
+      if (durable === null || durable === this.recorded || recorder === null) return;
       await recorder.record({ segment: durable.segment, length: durable.length });
       this.recorded = durable;
     });

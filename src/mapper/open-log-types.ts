@@ -78,8 +78,6 @@ export interface OpenLogOptions {
   readonly bootId: string;
   /** A log that holds less than this is `corrupt`. */
   readonly expected?: ExpectedLog | null;
-  /** Returns true if the cluster's feature level allows a log to have regions. Absent for the object index. */
-  readonly allowsRegions?: () => boolean;
   /** Receives the durable end of the log. */
   readonly ends?: EndRecorder;
   /** Called after each attempt to write a header, and after this owner's last write. Both can leave garbage. */

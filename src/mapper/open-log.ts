@@ -68,8 +68,10 @@ function mayLackMarks({ store, from, lost }: Takeover, { replay, recorded }: Rec
   return (recorded !== from && store.isExact !== true) || lost != null || replay.torn || replay.droppedRecords > 0;
 }
 
-export class OpenLog<Change extends ContentChange> {
+export abstract class OpenLog<Change extends ContentChange> {
   readonly store: VolumeStore;
+  /** True if the content has block objects that are written in place, so that the log must track where. */
+  protected abstract readonly hasRegions: boolean;
   private readonly options: OpenLogOptions;
   private readonly content: LogContent<Change>;
   private readonly journal: OpenJournal<Change>;
@@ -87,8 +89,6 @@ export class OpenLog<Change extends ContentChange> {
   private checkpointWanted = false;
   /** Nothing was recorded since a drain, so the next owner may be using the next page ids. */
   private isDrained = false;
-  /** Set before the append, because a successor can read a record even if its append fails. */
-  private hasRecordedRegions = false;
 
   /** `content` must match the header. Nothing may be recorded before `begin` has resolved. */
   protected constructor(options: OpenLogOptions, found: RecoveredLog, content: LogContent<Change>) {
@@ -139,8 +139,8 @@ export class OpenLog<Change extends ContentChange> {
     const change: GenerationChange = isClean
       ? { kind: 'naming', generation, closeOthers: false }
       : { kind: 'takeover', generation };
-    // The records below share one frame, so a replay finds all of them or none.
-    if (!isClean && !this.isWhollyHot && mayLackMarks(takeover, found)) {
+    // The records below share one frame, so a replay finds all of them or none. A log without regions is wholly hot.
+    if (!isClean && this.live.regions !== undefined && mayLackMarks(takeover, found)) {
       const everything = { kind: 'hot', first: 0, end: INDEX_LIMIT } as const;
       this.live = applyGenerations(this.live, everything);
       this.record(everything, null);
@@ -158,8 +158,7 @@ export class OpenLog<Change extends ContentChange> {
 
   /** Starts an ownership without hot regions. The previous owner's regions are drained, or have become unfenced. */
   private emptyHotSet(): void {
-    if (this.keepsRegions && this.regions.hot.length > 0)
-      this.record({ kind: 'cold', first: 0, end: INDEX_LIMIT }, null);
+    if (this.hasRegions && this.regions.hot.length > 0) this.record({ kind: 'cold', first: 0, end: INDEX_LIMIT }, null);
   }
 
   /** Continues from an owner that handed the volume over. This is recorded too, but nothing depends on the record. */
@@ -198,16 +197,6 @@ export class OpenLog<Change extends ContentChange> {
     return regionsOf(this.live);
   }
 
-  /** True while the log has no hot set, so that every successor fences all blocks. */
-  get isWhollyHot(): boolean {
-    return this.live.regions === undefined && !this.hasRecordedRegions;
-  }
-
-  /** True if changes of the regions may be recorded. A recovery to a lower feature level leaves a log its regions. */
-  get keepsRegions(): boolean {
-    return !this.isWhollyHot || this.options.allowsRegions?.() === true;
-  }
-
   /** Records that all block objects of unclean generations that the map references are fenced. */
   recordFenced(): Promise<void> {
     return this.recordChange({ kind: 'fenced' });
@@ -238,7 +227,6 @@ export class OpenLog<Change extends ContentChange> {
 
   /** Records a change whose data is in the store. The waiter is never notified before this call returns. */
   record(change: Change | GenerationChange, waiter: RecordWaiter | null): void {
-    this.hasRecordedRegions ||= changesRegions(change);
     this.isDrained = false;
     this.journal.record(change, waiter);
   }

@@ -20,6 +20,7 @@ export interface OpenMapOptions extends OpenLogOptions {
 
 export class OpenMap extends OpenLog<EntryChange> implements BudgetedMap {
   readonly pages: PagedTree;
+  protected readonly hasRegions = true;
   private readonly budget: DirtyBudget;
 
   private constructor(options: OpenMapOptions, found: RecoveredLog) {

@@ -4,13 +4,13 @@ import { acceptsBasis, type Basis, type VolumeRecord } from '../registry/index.t
 import type { VolumeContext } from './context.ts';
 import type { Volume } from './volume.ts';
 
-/** The fields of a request that changes a volume. Version 0.4.0 sends none of them, and ignores them. */
+/** The fields of a request that changes a volume. */
 export interface Binding {
   /** The only ownership under which the request may run; see `ownershipEpoch`. */
   readonly epoch?: Epoch;
   /** The liveness epoch of the receiver. */
   readonly livenessEpoch?: LivenessEpoch;
-  /** The part that the registry checks, from level 5 on. */
+  /** The part that the registry checks. */
   readonly basis?: Basis;
 }
 

@@ -1,5 +1,5 @@
 /** The owner's part of a removal. */
-import { ArchipelagoError, type Epoch, type PageRef, supports } from '../base/index.ts';
+import { ArchipelagoError, type Epoch, type PageRef } from '../base/index.ts';
 import { samePage } from '../mapper/index.ts';
 import { logOf } from '../registry/generations.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -16,9 +16,9 @@ export interface RemovedVolume {
 }
 
 export interface RemovalOptions {
-  /** Moves the volume to the trash, from level 4 on. Without it, the removal is permanent. */
+  /** Moves the volume to the trash. Without it, the removal is permanent. */
   readonly trash?: { readonly removedAt: string; readonly retentionMs: number };
-  /** From level 7, with `trash`: the removal fails with `conflict` unless the map has this root. */
+  /** With `trash`: the removal fails with `conflict` unless the map has this root. */
   readonly unchanged?: { readonly root: PageRef | null };
 }
 
@@ -53,7 +53,7 @@ export function removeVolume(
         const { record } = volume;
         context.refuseLate?.();
         // The failed takeover may not have sealed the log.
-        if (supports(context.level(), 'seals')) await sealLogs(context.blockStore, sealOfPreviousOwners(record));
+        await sealLogs(context.blockStore, sealOfPreviousOwners(record));
         await propose(record.epoch);
       });
     } else await volume.whileStopped(served, () => propose(served.epoch));

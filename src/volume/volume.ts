@@ -3,16 +3,7 @@
  * I/O in between. Events (a new registry record, a client, an ended session) only flag a change. One step at a time
  * then reconciles this process with the record, so that no two transitions interleave.
  */
-import {
-  ArchipelagoError,
-  assert,
-  type Epoch,
-  type Log,
-  type PageRef,
-  pause,
-  SerialQueue,
-  supports,
-} from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, type PageRef, pause, SerialQueue } from '../base/index.ts';
 import type { ObjectName, VolumeStore } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
@@ -421,7 +412,6 @@ export class Volume {
       owned,
       sizeBytes,
       blockSizeBytes,
-      allowsExtents: () => supports(context.level(), 'extents'),
       isOnDamageRecord: context.isOnDamageRecord,
       mergePolicy: createMergePolicy(context, this.records, this.record.id, map.pages, checkpoint),
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
@@ -445,13 +435,12 @@ export class Volume {
 
   /** Must be called after the takeover of the log has returned. */
   private sealCheck(epoch: Epoch, store: VolumeStore): SealCheck {
-    const { clock, level, ioTimeoutMs } = this.context;
+    const { clock, ioTimeoutMs } = this.context;
     const lease = this.context.lease();
     const takenOverMs = clock.nowMs();
     // Commands seal only after the lease has expired. A takeover that outlasted the lease may have created its log
     // after their seal.
-    const isAllowed = () =>
-      supports(level(), 'seals') && lease.deadline > takenOverMs && this.owns(epoch) && !this.record.revoked;
+    const isAllowed = () => lease.deadline > takenOverMs && this.owns(epoch) && !this.record.revoked;
     return { isAllowed, isUnsealed: () => store.isUnsealed(), clock, timeoutMs: ioTimeoutMs };
   }
 

@@ -60,7 +60,7 @@ export interface VolumeStats {
   readonly blocks: number | null;
   /** An upper bound of the blocks that the owner has yet to fence. Absent if there are none. */
   readonly unfencedBlocks?: number;
-  /** The clients at other nodes whose I/O this owner serves. Absent if there are none, and from version 0.4.0. */
+  /** The clients at other nodes whose I/O this owner serves. Absent if there are none. */
   readonly forwardedClients?: number;
   /** Set by the control process while clients of the previous data process may still reconnect. */
   readonly awaitsClients?: true;
@@ -523,11 +523,6 @@ export class Volumes implements DeviceDirectory {
     for (const { served } of this.open.values())
       if (served?.fencer) bytes += served.fencer.remainingBlocks * served.blockSizeBytes;
     return bytes;
-  }
-
-  /** The logs of idle volumes may be able to get a hot set now. */
-  levelChanged(): void {
-    for (const { served } of this.open.values()) served?.hotSet?.scheduleCooling();
   }
 
   /** Returns the volumes that this process serves as their owner, with their client counts across all nodes. */

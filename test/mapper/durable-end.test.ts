@@ -8,10 +8,7 @@ function start() {
   const time = new Time();
   const { clock } = new Host('owner', time.scheduler, 1, () => undefined);
   const lengths: number[] = [];
-  const noted = new DurableEnd(
-    { isEnabled: () => true, record: async ({ length }) => lengths.push(length), clock },
-    silentLog,
-  );
+  const noted = new DurableEnd({ record: async ({ length }) => lengths.push(length), clock }, silentLog);
   const flush = async (length: number, waitMs: number) => {
     noted.advance({ segment: 0, length });
     await time.pass(waitMs);

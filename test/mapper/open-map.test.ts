@@ -166,6 +166,7 @@ test('after a failed append of a naming record, no later record is appended with
   log.writeHeader = () => Promise.reject(full);
   const cut = await map.createSnapshotPoint(7 as Generation);
   await cut.durable.catch((error: unknown) => expect(error).toBe(full));
+  await map.recordChange({ kind: 'hot', first: 0, end: 64 });
   await map.recordChange({ kind: 'plain', index: 3, generation: 7 as Generation });
   const { map: next } = await openMap(store.disk, 2);
   expect(next.isLive(7 as Generation)).toBe(true);
@@ -190,8 +191,10 @@ test('generations stay unclean until fenced, even across an owner that died earl
   await fourth.recordFenced();
   expect(fourth.hasUnclean).toBe(false);
   last.die();
-  const { map: fifth } = await openMap(first.disk, 5);
+  const { map: fifth, store: paused } = await openMap(first.disk, 5);
   expect(fifth.hasUnclean).toBe(false);
+  paused.atOnce = 1;
+  await fifth.recordChange({ kind: 'hot', first: 0, end: 64 });
   const { map: sixth } = await openMap(first.disk, 6);
   expect(unclean(sixth)).toEqual([1, 3, 4]);
 });

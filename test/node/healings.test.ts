@@ -5,7 +5,7 @@ import type { DataChannel } from '../../src/cluster/data-child.ts';
 import { NodeLiveness, type NodeLivenessOptions } from '../../src/cluster/leases/liveness.ts';
 import { Healings } from '../../src/node/data/healings.ts';
 import { serviceMethods } from '../../src/node/data/services.ts';
-import type { Command } from '../../src/registry/index.ts';
+import { type Command, LATEST_LEVEL } from '../../src/registry/index.ts';
 import { CacheFixture, CHUNK, idle } from '../blocker/disk-cache/support.ts';
 import { generationOf, pattern } from '../contract/store-support.ts';
 import { hashOf, RegistryHarness } from '../registry/harness.ts';
@@ -73,10 +73,10 @@ class CachingNode {
 }
 
 /** The node has cached two objects, and another process has then replaced the first one in the store. */
-async function withOutdatedChunk(level = 6) {
+async function withOutdatedChunk() {
   const node = new CachingNode();
   await node.start();
-  node.harness.do({ type: 'raiseLevel', level });
+  node.harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   await node.fixture.pass(2, 1);
   const [damaged, other] = [await node.fixture.image(HEALED.index, CHUNK), await node.fixture.image(2, CHUNK)];
   for (const { object, bytes } of [damaged, other]) await node.fixture.isHit(object, 0, bytes);
@@ -97,12 +97,9 @@ describe('a running node', () => {
     expect(await node.isHit(2, other)).toBe(true);
   });
 
-  it.each<[string, number, Command]>([
-    ['a drop', 6, DROP],
-    ['an upgrade from a level without notices of healings', 4, { type: 'raiseLevel', level: 6 }],
-  ])('evicts everything at %s', async (_, level, command) => {
-    const { node } = await withOutdatedChunk(level);
-    node.harness.do(command);
+  it('evicts everything at a drop', async () => {
+    const { node } = await withOutdatedChunk();
+    node.harness.do(DROP);
     expect(await node.isHit(HEALED.index, RIGHT)).toBe(false);
   });
 });

@@ -48,11 +48,3 @@ test('the next client to attach gets the error if none was attached', async () =
   await cluster.until(flush(next));
   await cluster.until(flush(await attach('b')));
 });
-
-test('only the flushing client gets the error while an older node is in the cluster', async () => {
-  await ownedByA(undefined, 2);
-  const client = await attach('b');
-  ownerDies();
-  await cluster.until(flush(client));
-  expect(cluster.record('v').lostWrites).toBeUndefined();
-});

@@ -24,7 +24,7 @@ afterEach(() => {
 test('a shrink is not finished before it is durable', async () => {
   const { volumes, store } = cluster.node('a');
   store.faults.syncError = 1;
-  await cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true }));
+  await cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true, force: true }));
   expect(cluster.record('v').zeroFromBytes).toBe(BLOCK_BYTES);
 });
 
@@ -116,10 +116,10 @@ test('a shrink is not finished while its last block cannot be fenced', async () 
   const thereIsSpace = await takenOverWithoutFencing();
   const { volumes } = cluster.node('b');
   const sizeBytes = BLOCK_BYTES + 512;
-  await cluster.until(volumes.resize(volumeId(), { sizeBytes, shrink: true }));
+  await cluster.until(volumes.resize(volumeId(), { sizeBytes, shrink: true, force: true }));
   expect(cluster.record('v').zeroFromBytes).toBe(sizeBytes);
   thereIsSpace();
-  await cluster.until(volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false }));
+  await cluster.until(volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false, force: false }));
   const b = await attach('b');
   expect(await cluster.until(read(b, BLOCK_BYTES))).toBe(9);
   expect(await cluster.until(read(b, sizeBytes, BLOCK_BYTES))).toBe(0);

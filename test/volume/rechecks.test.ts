@@ -109,7 +109,7 @@ test('I/O held during a shrink is not written beyond the new end', async () => {
   const a = await attach('a');
   const node = cluster.node('a');
   node.heldProposals = [];
-  const shrunk = node.volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true });
+  const shrunk = node.volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true, force: true });
   await cluster.turns(20);
   const late = write(a, 7 * BLOCK_BYTES, 5);
   const refused = expect(late).rejects.toMatchObject({ code: 'invalid-argument' });
@@ -118,7 +118,7 @@ test('I/O held during a shrink is not written beyond the new end', async () => {
   node.heldProposals = null;
   await cluster.until(shrunk);
   await refused;
-  await cluster.until(node.volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false }));
+  await cluster.until(node.volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false, force: false }));
   expect(await cluster.until(read(a, 7 * BLOCK_BYTES))).toBe(0);
 });
 

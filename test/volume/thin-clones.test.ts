@@ -43,9 +43,9 @@ class Host {
   damagedIndex: number | null = null;
   private readonly devices = new Map<string, Device>();
 
-  constructor(level: number = LATEST_LEVEL) {
+  constructor() {
     const { harness } = this;
-    harness.do({ type: 'raiseLevel', level });
+    harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
     const livenessEpoch = harness.startNode('a');
     const lease = new Lease(this.clock);
     lease.extend(Number.POSITIVE_INFINITY);
@@ -80,8 +80,8 @@ class Host {
   }
 
   /** Returns a host with the volume 'source', which is full of ones, and its snapshot 'image'. */
-  static async withImage(blocks = BLOCKS, level?: number): Promise<Host> {
-    const host = new Host(level);
+  static async withImage(blocks = BLOCKS): Promise<Host> {
+    const host = new Host();
     host.harness.create('source', { sizeBytes: blocks * BLOCK, blockSizeBytes: BLOCK });
     await host.write('source', 0, 1, blocks * BLOCK);
     await host.snapshot('source', 'image');
@@ -311,11 +311,8 @@ test('a revert of the last other user lets a base be freed', async () => {
   expect(await host.collect()).toBe(BLOCKS);
 });
 
-test.each([
-  [4, [4, 8, 12, 16, 20, 24, 28, 32, 64, 4]],
-  [5, [4, 4, 4, 4, 4, 4, 4, 20, 4, 4]],
-])('at level %i, the writes between nightly snapshots take %j sub-blocks', async (level, expected) => {
-  const host = await Host.withImage(BLOCKS, level);
+test('the writes between nightly snapshots copy nothing until the block needs a fold', async () => {
+  const host = await Host.withImage(BLOCKS);
   host.clone('image', 'vm');
   const copied: number[] = [];
   for (let night = 0; night < 10; night++) {
@@ -325,7 +322,7 @@ test.each([
     copied.push(((await host.usedBytes()) - before) / SUB);
     await host.snapshot('vm', `night-${night}`);
   }
-  expect(copied).toEqual(expected);
+  expect(copied).toEqual([4, 4, 4, 4, 4, 4, 4, 20, 4, 4]);
   expect(await host.changed('vm')).toEqual([...Array(40).keys()]);
   expect(await host.changed('night-1')).toEqual([...Array(8).keys()]);
 });

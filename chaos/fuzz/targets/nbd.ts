@@ -12,7 +12,6 @@ import { Connection } from '../../../src/gateway/nbd/connection.ts';
 import { encodeGreeting, encodeReply } from '../../../src/gateway/nbd/options.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import * as nbd from '../../../src/nbd/protocol.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { type DeviceDirectory, VolumeCatalog } from '../../../src/volume/index.ts';
 import { bigEndian, type Mutator } from '../mutator.ts';
 import { checkStream, type Effects } from '../oracle.ts';
@@ -21,7 +20,7 @@ import { checkExtents, recordingDevice } from './device.ts';
 const RARELY = 0.04;
 const pool = new NbdBufferPool(64 << 20);
 const REGISTRY: ExportRegistry = {
-  ...{ clusterId: 'cluster', catalog: new VolumeCatalog(new Map(), new Map()), level: () => LATEST_LEVEL },
+  ...{ clusterId: 'cluster', catalog: new VolumeCatalog(new Map(), new Map()) },
   current: async (lookUp) => lookUp(true),
 };
 

@@ -106,7 +106,7 @@ export class FileBackend implements StorageBackend {
       ...this.options.bounds,
     };
     const host = { bootId, files, isNfs, process, isDead };
-    const store: SteppedStore = Object.assign(storeIn({ ...options, ...bounds, allowsLinkFences: () => true }, host), {
+    const store: SteppedStore = Object.assign(storeIn({ ...options, ...bounds }, host), {
       faults: calls.faults,
       atOnce: 0.3,
       // One store operation takes several calls.

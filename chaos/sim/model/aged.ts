@@ -1,7 +1,8 @@
 /**
  * The model scenario for aged volumes: blocks with many sources meet the production merge policy, GC, reverts, shrinks,
- * objects, a full store and disasters.
+ * objects, a full store and disasters. Half of the runs start with a volume of an old release.
  */
+import { isEncryptedSeed } from '../encryption.ts';
 import { AGING_BUGS, AGING_OPERATIONS } from './operations/aging.ts';
 import { DISASTERS } from './operations/disasters.ts';
 import { MAINTENANCE } from './operations/maintenance.ts';
@@ -29,7 +30,7 @@ const OPERATIONS: readonly Operation[] = [
 
 function planOfSeed(seed: number): Plan {
   const plan = planOf(seed, OPERATIONS);
-  return { ...plan, steps: plan.steps.slice(0, STEPS), isAged: true };
+  return { ...plan, steps: plan.steps.slice(0, STEPS), isAged: true, isOld: seed % 2 === 1 && !isEncryptedSeed(seed) };
 }
 
 export const MODEL_AGED = modelScenario('model-aged', planOfSeed, AGING_BUGS);

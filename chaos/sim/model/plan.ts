@@ -9,6 +9,7 @@ import { checkEverything, checkRegistry } from './checks.ts';
 import { Cluster } from './cluster/cluster.ts';
 import type { Settings } from './cluster/config.ts';
 import { watchMaps } from './map-watch.ts';
+import { addOldVolume } from './old-volume.ts';
 import { checkBackgroundWork } from './operations/background.ts';
 import { OPERATIONS } from './operations/index.ts';
 import { backUp, collect, raiseLevel, SCOPED_CYCLE } from './operations/maintenance.ts';
@@ -28,6 +29,8 @@ interface Step {
 
 export interface Plan extends Settings {
   readonly level: number;
+  /** The first volume has the record, the map and the log of an old release. */
+  readonly isOld?: boolean;
   readonly nodes: number;
   readonly isStoreExact: boolean;
   readonly steps: readonly Step[];
@@ -93,6 +96,7 @@ export async function execute(plan: Plan): Promise<Execution> {
       `${plan.nodes} nodes over ${plan.isEncrypted ? 'an encrypted' : 'a'} store like ` +
         `${plan.isStoreExact ? 'rados' : 'file'}${plan.collectsByItself ? ', with automatic garbage collection' : ''}`,
     );
+    if (plan.isOld) maps.oldGenerations = await run.succeed(addOldVolume(run));
     for (let count = 0; count < plan.nodes; count++) await run.succeed(cluster.start(cluster.newName()));
     await raiseLevel(run, plan.level);
     run.joinedAt = run.position;
@@ -101,7 +105,6 @@ export async function execute(plan: Plan): Promise<Execution> {
       run.random = new Prng(seed);
       await operation.perform(run);
       scopedCycles.check();
-      maps.check();
       checkRegistry(run);
     }
     run.random = new Prng(0);
@@ -113,7 +116,6 @@ export async function execute(plan: Plan): Promise<Execution> {
     run.random = new Prng(plan.lagSeed ?? 0);
     await checkBackgroundWork(run);
     checkRegistry(run);
-    maps.check();
     if (plan.isAged) Object.assign(run.counts, maps.counts);
     return { run, error: null };
   } catch (error) {

@@ -1,5 +1,6 @@
 /** The volume scenario with many snapshots between small writes, split leaves and read-ahead. */
 import { Prng } from '../../../src/base/index.ts';
+import { isEncryptedSeed } from '../encryption.ts';
 import type { Scenario } from '../scenario.ts';
 import { EXTENT_BUGS } from './bugs/extents.ts';
 import { READ_AHEAD_BUGS } from './bugs/read-ahead.ts';
@@ -25,7 +26,7 @@ export function drawAgedOptions(seed: number): Partial<SimulationOptions> {
     failovers: pick([0.01, 0.04]),
     handOvers: pick([0.005, 0.02]),
     coolings: pick([0.01, 0.05]),
-    extentsFromStep: pick([0, 0, 40, 100]),
+    isOld: [1, 2].includes(seed % 6) && !isEncryptedSeed(seed),
     aging: {
       snapshots: pick([0.05, 0.15, 0.4]),
       ordinaryIos: pick([0.03, 0.03, 0.15, 0.7]),

@@ -97,8 +97,8 @@ export interface SimulationOptions {
   readonly collections?: number;
   /** The probability that another process takes over a volume's log and dies, before the volume is opened. */
   readonly cutTakeovers?: number;
-  /** The step from which map entries may have extents. */
-  readonly extentsFromStep?: number;
+  /** The first volume has the map and the log of an old release. */
+  readonly isOld?: boolean;
   /** The probability per step that a cooling interval passes. */
   readonly coolings?: number;
   /** The fraction of I/Os that are additional flushes. */

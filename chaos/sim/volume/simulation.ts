@@ -23,6 +23,7 @@ import { expectNothingDead, SimCollector } from './collector.ts';
 import { DEFAULT_GEOMETRY, type Geometry } from './geometry.ts';
 import { checkRandomExtents, randomIo, readBlock } from './guests.ts';
 import { cloneOne, fold, handOver, release, remove, snapshot } from './maintenance.ts';
+import { addOldVolume } from './old-image.ts';
 import { addPlacedVolume } from './placed-image.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { SimRegistry } from './registry.ts';
@@ -74,12 +75,7 @@ export class VolumeSimulation {
   readonly prng: Prng;
   readonly options: SimulationOptions;
   readonly geometry: Geometry;
-  readonly agingWatch = new AgingWatch(
-    () => this.allowsExtents,
-    (violation) => {
-      this.failure ??= violation;
-    },
-  );
+  readonly agingWatch = new AgingWatch();
   private readonly agedGuests: AgedGuests | null;
   /** Owners that were paused while their volumes were taken over. */
   private stale: Process[] = [];
@@ -99,7 +95,6 @@ export class VolumeSimulation {
   /** The page cache has dropped data whose write-back failed. */
   private hasDroppedPages = false;
   private abortedTakeovers = 0;
-  private allowsExtents = false;
   private readonly everServed: ServedVolume[] = [];
   /** Merge steps that wait to be scheduled. */
   private mergeWaits: (() => void)[] = [];
@@ -144,11 +139,13 @@ export class VolumeSimulation {
   }
 
   async run(): Promise<void> {
+    const { isOld, isPlaced } = this.options;
+    if (isOld) await this.pump(addOldVolume(this));
     this.registry.raiseLevel();
-    if (this.options.isPlaced) await this.pump(addPlacedVolume(this));
-    else this.addVolume(this.registry.create(this.geometry.sizeBytes, this.geometry.blockBytes), new ReferenceDisk());
+    if (isPlaced) await this.pump(addPlacedVolume(this));
+    else if (!isOld)
+      this.addVolume(this.registry.create(this.geometry.sizeBytes, this.geometry.blockBytes), new ReferenceDisk());
     for (let step = 0; step < this.options.steps; step++) {
-      this.allowsExtents ||= step === (this.options.extentsFromStep ?? 0);
       await this.oneStep();
       if (this.failure) throw this.failure;
     }
@@ -390,7 +387,6 @@ export class VolumeSimulation {
       initialRoot,
       naming,
       bootId,
-      allowsRegions: () => true,
       cache,
       log: silentLog,
     });
@@ -404,7 +400,6 @@ export class VolumeSimulation {
       sizeBytes: this.geometry.sizeBytes,
       blockSizeBytes: this.geometry.blockBytes,
       mergePolicy: this.mergePolicy,
-      allowsExtents: () => this.allowsExtents,
       readAheadBudget: this.options.aging && this.process.readAheadBudget,
       fencing: { clock: this.process.clock, log: silentLog },
     });

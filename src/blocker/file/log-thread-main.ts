@@ -14,7 +14,7 @@ import { onServer } from './system/shared-files.ts';
 
 const place: LogPlace = workerData;
 const system = pinnedFiles(place.isNfs ? nfsFiles : systemFiles, place.pin);
-const files = usingReserve(system, () => releasePiece(place.pin?.path ?? place.directory, 0));
+const files = usingReserve(system, () => releasePiece(place.pin.path, 0));
 const parts: LogParts = {
   ...place,
   files: place.isShared ? onServer(files) : files,

@@ -67,7 +67,7 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   /** The scheduler of this process's takeovers. */
   readonly takeovers: Turns;
   /** True if fences use `link-fence.ts`. */
-  readonly fencesByLink: () => boolean;
+  readonly fencesByLink: boolean;
   /** True on a local file system that behaves as `padding.ts` describes. */
   readonly padsFiles: boolean;
   /** File system features. Each is assumed to work until a call shows otherwise. */

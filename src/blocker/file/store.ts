@@ -107,8 +107,6 @@ export interface FileStoreOptions extends StorePlace, SmallTransfers {
   readonly reserve?: 'maintain' | 'use';
   /** False for a process that no guest waits for, and that may therefore block briefly. */
   readonly servesGuests?: boolean;
-  /** Returns true once every node can take over after a fence of `link-fence.ts`. Only shared NFS needs those. */
-  readonly allowsLinkFences?: () => boolean;
   /** True if the event loop must not wait for a local disk either. That needs the thread of `log/thread.ts`. */
   readonly neverBlocks?: boolean;
   /** An override for tests. */
@@ -216,7 +214,7 @@ function assembleParts(
     syncSlots: new Semaphore(syncSlots),
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS, host.pin),
     takeovers: options.takeovers ?? new Turns(),
-    fencesByLink: () => isShared && host.isNfs === true && options.allowsLinkFences?.() === true,
+    fencesByLink: isShared && host.isNfs === true,
     padsFiles: host.padsFiles === true,
     features: { sharesExtents: true },
   };

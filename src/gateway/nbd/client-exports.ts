@@ -2,16 +2,7 @@
  * The exports as one client sees them. Every name that a client sends is resolved here. A TLS client sees only what its
  * grants cover, and gets the same error for everything else as for a name that does not exist.
  */
-import {
-  ArchipelagoError,
-  FEATURES,
-  type PageRef,
-  replacedError,
-  requireFeature,
-  supports,
-  type VolumeId,
-  volumeIdIn,
-} from '../../base/index.ts';
+import { ArchipelagoError, type PageRef, replacedError, type VolumeId, volumeIdIn } from '../../base/index.ts';
 import {
   type AccessMode,
   type CatalogEntry,
@@ -55,7 +46,6 @@ export interface ExportRegistry {
   readonly catalog: VolumeCatalog;
   /** Runs `lookUp` after a read barrier. Without a quorum, it runs on the last known state. */
   readonly current: <Found>(lookUp: (isCurrent: boolean) => Found) => Promise<Found>;
-  readonly level: () => number;
   readonly clusterId?: string;
   readonly writers?: WriterLog;
   /** Returns the blocks of a snapshot that were healed after it was taken, in ascending order. */
@@ -65,7 +55,6 @@ export interface ExportRegistry {
 const EMPTY_REGISTRY: ExportRegistry = {
   catalog: new VolumeCatalog(new Map(), new Map()),
   current: async (lookUp) => lookUp(true),
-  level: () => FEATURES.nbdHints,
 };
 
 export class ClientExports {
@@ -81,11 +70,6 @@ export class ClientExports {
     this.directory = directory;
     this.registry = registry;
     this.client = client;
-  }
-
-  /** True if CACHE and FAST_ZERO may be announced. */
-  get offersHints(): boolean {
-    return supports(this.registry.level(), 'nbdHints');
   }
 
   get hasDefault(): boolean {
@@ -173,7 +157,6 @@ export class ClientExports {
    */
   private checkGuestExport(name: string): Promise<void> {
     return this.registry.current(() => {
-      requireFeature(this.registry.level(), 'guestExports', 'a guest export');
       // A volume from before feature level 3 may have the id of another one as its name.
       if (this.idOf(name) !== volumeIdIn(name)) throw this.notFound(`volume or snapshot '${name}'`);
     });

@@ -54,13 +54,13 @@ export interface MovingClient {
   readonly attachment: Attachment;
   readonly structuredReplies: boolean;
   readonly baseAllocation: boolean;
-  /** See `ContextSelection`. Older versions omit it. */
+  /** See `ContextSelection`. An old front may hold a client without it. */
   readonly bitmapBases?: readonly VolumeId[];
   /** The received bytes that have no reply yet, in base64: whole requests, possibly followed by a partial one. */
   readonly unanswered: string;
   /** The number of bytes still to arrive that belong to a refused payload. */
   readonly skipBytes: number;
-  /** The export size that was announced to the client. Older versions omit it. */
+  /** The export size that was announced to the client. An old front may hold a client without it. */
   readonly sizeBytes?: number;
 }
 

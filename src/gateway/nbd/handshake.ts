@@ -261,11 +261,9 @@ export class Handshake {
   private transmissionFlags(device: DeviceDescription): number {
     let flags = nbd.TRANSMIT_HAS_FLAGS | nbd.TRANSMIT_SEND_FLUSH | nbd.TRANSMIT_SEND_FUA | nbd.TRANSMIT_CAN_MULTI_CONN;
     if (device.readOnly) flags |= nbd.TRANSMIT_READ_ONLY;
-    else flags |= nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES;
+    else flags |= nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES | nbd.TRANSMIT_SEND_FAST_ZERO;
     if (this.structuredReplies) flags |= nbd.TRANSMIT_SEND_DF;
-    if (this.exports.offersHints)
-      flags |= nbd.TRANSMIT_SEND_CACHE | (device.readOnly ? 0 : nbd.TRANSMIT_SEND_FAST_ZERO);
-    return flags;
+    return flags | nbd.TRANSMIT_SEND_CACHE;
   }
 
   private async list(data: Buffer): Promise<void> {

@@ -1,13 +1,13 @@
 /**
  * The two stored forms of a partial entry, for leaf pages and journal records. Integers are big-endian.
  *
- * The *bitmap form* is used whenever it can express the entry: one base, and whole sub-blocks. All versions read it.
+ * The *bitmap form* is used whenever it can express the entry: one base, and whole sub-blocks.
  *
  *      0  8  generation of the own object
  *      8  8  generation of the base; zero for zeros. The page or record stores its index, if that is not the block's
  *     16  8  presence: bit i is set if the own object holds sub-block i
  *
- * The *extent form* needs feature level 5. It takes at most 523 bytes.
+ * The *extent form* expresses any other entry. It takes at most 523 bytes.
  *
  *      0  1  number of sources, 2 to 8
  *      1  1  bit i is set if the index of source i is not that of the block. Bit 0 is clear

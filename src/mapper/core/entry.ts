@@ -18,7 +18,7 @@ import {
 } from './layout.ts';
 
 export const MAX_SOURCES = 8;
-/** Sub-blocks per block: the unit of diffs, and of copy-on-write below feature level 5. 64 KiB in a 4 MiB block. */
+/** Sub-blocks per block: the unit of diffs and of the bitmap form. 64 KiB in a 4 MiB block. */
 export const SUB_BLOCKS = 64;
 export const UNITS_PER_SUB_BLOCK = UNITS / SUB_BLOCKS;
 
@@ -173,7 +173,7 @@ function toEntry(own: BlockId, peakUnits: number, bases: readonly Source[], layo
   return entry;
 }
 
-/** Returns true for one base and whole sub-blocks. Only such an entry may be stored below feature level 5. */
+/** Returns true for one base and whole sub-blocks. */
 export function hasBitmapForm(entry: BlockEntry): boolean {
   if (entry.sources.length > 2) return false;
   for (let unit = 0; unit < UNITS; unit = extentEnd(entry, unit)) if (unit % UNITS_PER_SUB_BLOCK !== 0) return false;

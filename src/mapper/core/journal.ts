@@ -54,14 +54,14 @@
  *      3  partial: index (8), the entry in the bitmap form of `entry-codec.ts` (24)
  *      4  truncate: index (8)
  *      5  naming: generation (8), 1 if the other generations are closed (1)
- *      6  partial whose base has another index, from feature level 4 on: like 3, then the index of the base (8)
+ *      6  partial whose base has another index: like 3, then the index of the base (8)
  *      7  takeover, after which the earlier generations are unclean: generation (8)
  *      8  fenced: no generation is unclean any more
  *     10  keys, in a table: length (4), then that many bytes, which are sealed in an encrypted store
- *     11  hot, from feature level 4 on like 12 and 13: first index (8), index after the last (8)
+ *     11  hot: first index (8), index after the last (8)
  *     12  cold: like 11
  *     13  fenced below: index (8)
- *     14  partial, from feature level 5 on: index (8), the entry in extent form
+ *     14  partial: index (8), the entry in extent form
  *
  * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
  * is last.

@@ -17,10 +17,7 @@ export class MapBuilder {
     this.naming = naming;
   }
 
-  /**
-   * Makes an immutable block object block `index` of the volume. It may serve several blocks. Below feature level 4,
-   * its own index must be `index`.
-   */
+  /** Makes an immutable block object block `index` of the volume. It may serve several blocks. */
   add(index: number, object: BlockId): void {
     const missing = this.map.place(index, object);
     assert(missing === null, 'a new map has no stored pages');

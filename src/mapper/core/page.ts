@@ -118,10 +118,7 @@ function pageName(ref: PageRef): string {
   return `map page ${ref.generation.toString(16)}.${ref.sequence.toString(16)}`;
 }
 
-/**
- * Returns true if the leaf must be split. An entry in extent form proves that the feature level allows that. A leaf
- * without one must stay readable for older versions, and takes at most 41 KiB.
- */
+/** Returns true if the leaf must be split. One without an entry in extent form has at most 41 KiB, and never is. */
 export function isOversized(leaf: Leaf, limitBytes: number): boolean {
   if (leaf.level === MIN_LEVEL || leaf.partialCount === 0) return false;
   const { rows, placed, extentBytes } = measureLeaf(leaf);

@@ -19,7 +19,7 @@ export interface VolumeHeader {
   readonly uncleanGenerations: readonly Generation[];
   /** The sequence number of the next page in `namingGeneration`. */
   readonly nextPageSequence: number;
-  /** From feature level 4 on. Without it, all blocks are hot, and all blocks of unclean generations are unfenced. */
+  /** Absent for a table, and in a log from below feature level 4: all blocks are then hot, and unfenced if unclean. */
   readonly regions?: Regions;
 }
 

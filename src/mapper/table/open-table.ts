@@ -31,6 +31,7 @@ export interface OpenTableOptions extends OpenLogOptions {
 }
 
 export class OpenTable extends OpenLog<KeysChange> implements Table {
+  protected readonly hasRegions = false;
   private readonly names: TableContent;
   private readonly codec: RecordCodec;
   /** Changes that are decided but not yet in the journal. */

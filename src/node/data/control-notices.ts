@@ -109,7 +109,6 @@ export class ControlNotices {
   private setLevel(level: number): void {
     this.level = level;
     this.peers.setLevel(level);
-    this.volumes.levelChanged();
     this.writers?.reconcile();
   }
 

@@ -3,7 +3,7 @@
  * control process starts it, sends it the registry state and stops it. It never outlives the control process.
  */
 import { Socket } from 'node:net';
-import { type Log, type Pin, supports, Turns } from '../../base/index.ts';
+import { type Log, type Pin, Turns } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { Peers } from '../../cluster/data-peers.ts';
 import { SharedMount } from '../../cluster/membership/shared-mount.ts';
@@ -140,7 +140,6 @@ function storeRole(takeovers: Turns, home: Pin): StoreRole {
     isolatesStreams: true,
     diskCacheHome: home,
     errorDescriptor: front.storeDescriptor,
-    allowsLinkFences: () => supports(data().notices.level, 'linkFences'),
   };
 }
 
@@ -238,11 +237,9 @@ function exportRegistry(
   { volumes, writers, store }: DataServices,
   names: CurrentNames,
 ): ExportRegistry {
-  const level = () => data().notices.level;
   return {
     catalog: volumes.catalog,
     current: names.afterBarrier.bind(names),
-    level,
     clusterId,
     writers,
     healedBlocks: (id, root) => locateBlocks(store, root, data().notices.healedSince(id)),

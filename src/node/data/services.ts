@@ -3,7 +3,7 @@
  * they serve.
  */
 
-import { type Clock, type FeatureCheck, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
+import { type Clock, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
 import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
@@ -72,7 +72,6 @@ export interface DataServices {
   readonly routes: IndexRoutes;
   /** Resolves when this process has received everything that was committed before the call. */
   readonly barrier: () => Promise<void>;
-  readonly supports: FeatureCheck;
   /** Returns the number of garbage events of this process and its index processes. It never decreases. */
   readonly countGarbageEvents: () => number;
 }
@@ -146,7 +145,6 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     routes,
     countGarbageEvents,
     barrier,
-    supports,
   };
 }
 
@@ -187,9 +185,8 @@ export function serviceMethods(
   const whenCurrent =
     <Request extends Binding & { id: VolumeId }, Result>(serve: (request: Request) => Promise<Result>) =>
     async (request: Request) => {
-      const { volumes, supports, barrier } = data();
-      const { id, epoch, basis } = request;
-      if (basis !== undefined) await supports('basis');
+      const { volumes, barrier } = data();
+      const { id, epoch } = request;
       if (epoch !== undefined && !volumes.serves(id, epoch)) await barrier();
       return serve(request);
     };
@@ -203,11 +200,7 @@ export function serviceMethods(
       data().healings.skipTo(table.cacheStamp ?? null);
       data().notices.table(table);
     },
-    registry: (notice) => {
-      // Below feature level 5, blocks are healed without a notice.
-      if ('level' in notice) data().healings.evict();
-      data().notices.registry(notice);
-    },
+    registry: (notice) => data().notices.registry(notice),
     damageChanged: ({ entry, isDropped }) => {
       if (entry.isHealed) data().healings.evict(entry);
       data().notices.damageChanged(entry, isDropped);

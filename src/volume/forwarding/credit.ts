@@ -4,7 +4,7 @@
  */
 import { DEFAULT_LIMITS, type Limits, type Link } from '../../net/index.ts';
 
-/** A connection has the smaller of both ends' limits. Version 0.4.0 offers only the shared part. */
+/** A connection has the smaller of both ends' limits. */
 export const DATA_LINK_LIMITS = {
   maxOutstandingRequests: 16_384,
   maxOutstandingBytes: 512 << 20,

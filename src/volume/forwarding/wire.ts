@@ -28,10 +28,7 @@ export const HAND_OVER = 4;
 export const CLIENTS = 5;
 /** Requests the allocated extents of a range; an `ExtentsMessage`. The response payload is `encodeExtents`. */
 export const EXTENTS = 6;
-/**
- * Like `EXTENTS`, with the root of a base map. Versions up to 0.3.0 refuse this type, whereas they would ignore a new
- * field of `EXTENTS` and report trimmed blocks as unchanged.
- */
+/** Like `EXTENTS`, with the root of a base map. */
 export const CHANGED_EXTENTS = 16;
 /**
  * State that the next owner can receive ahead of a handover; a `PrepareMessage`, with the same payload as a handover.
@@ -52,7 +49,7 @@ export const MOVED = 1;
 export const FAILED = 2;
 /**
  * The next owner accepts a `HAND_OVER`, but could not open all unsynced block objects, so the owner must sync them
- * first. Versions up to 0.3.0 take this for a refusal.
+ * first.
  */
 export const SYNC_FIRST = 3;
 
@@ -76,7 +73,6 @@ export interface IoMessage {
   sequence: number;
   /** The distance from `sequence` down to the oldest unacknowledged number. */
   behind: number;
-  /** Versions up to 0.5.0 neither send nor read this field, so their discards are writes of zeroes. */
   isDiscard: boolean;
 }
 

@@ -3,7 +3,7 @@
  * journal refers to, so an overwritten or discarded block would otherwise stay until the journal has grown long.
  * GC also skips open generations, so those in which the volume no longer creates objects are closed.
  */
-import { AssertionFailure, forEachBounded, pause, supports } from '../../base/index.ts';
+import { AssertionFailure, forEachBounded, pause } from '../../base/index.ts';
 import type { VolumeContext } from '../context.ts';
 import type { Volume } from '../volume.ts';
 
@@ -11,7 +11,7 @@ import type { Volume } from '../volume.ts';
 const PARALLEL = 4;
 
 export class GcCheckpoints {
-  private readonly context: Pick<VolumeContext, 'clock' | 'log' | 'level' | 'registry'>;
+  private readonly context: Pick<VolumeContext, 'clock' | 'log' | 'registry'>;
   /** A checkpoint may outlast its request, and the next request must not queue another behind it. */
   private readonly pending = new Set<Volume>();
 
@@ -62,7 +62,6 @@ export class GcCheckpoints {
   }
 
   private hasEarlierGenerations({ served, record }: Volume): boolean {
-    if (served === null || !supports(this.context.level(), 'gcPreparation')) return false;
-    return record.openGenerations.indexOf(served.map.naming) > 0;
+    return served !== null && record.openGenerations.indexOf(served.map.naming) > 0;
   }
 }

@@ -1,5 +1,3 @@
-/** GC trusts a log only once the volume's latest epoch has taken it over. A recovery or crash leaves that undone. */
-import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { releaseVolume } from '../operations.ts';
 import type { Volume } from '../volume.ts';
@@ -8,14 +6,8 @@ const TAKEOVER_TIMEOUT_MS = 30_000;
 
 /** Takes a volume over. One that another node has locked, or that is in the trash, is released again. */
 export async function takeOverForGc(context: VolumeContext, volume: Volume): Promise<void> {
-  const { name, hold } = volume.record;
-  const holder = hold?.mode === 'locked' ? hold.holders[0]!.node : context.node;
-  const isLocked = holder !== context.node;
-  if (isLocked && !supports(context.level(), 'gcPreparation')) {
-    throw new ArchipelagoError('in-use', `GC must open volume '${name}', which node ${holder} has locked`, {
-      hint: 'run `archipelago cluster upgrade --finish`, or break the lock with `archipelago volume unlock --force`',
-    });
-  }
+  const { hold } = volume.record;
+  const isLocked = hold?.mode === 'locked' && hold.holders[0]!.node !== context.node;
   const { epoch } = await (isLocked ? volume.ownDespiteLock(TAKEOVER_TIMEOUT_MS) : volume.own(TAKEOVER_TIMEOUT_MS));
   if (!isLocked && !volume.record.trashed) return;
   await releaseVolume(context, volume, () => volume.served?.epoch !== epoch).catch((error: unknown) => {

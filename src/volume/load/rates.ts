@@ -4,7 +4,7 @@ import { BYTES, bucketStartMs, ELAPSED_MS, REQUESTS, TOTALS } from './counters.t
 
 /** The I/O of one window, as JSON. */
 export interface LoadSample {
-  /** Indexed as the totals of `VolumeCounters`. Version 0.4.0 omits those of throttling. */
+  /** Indexed as the totals of `VolumeCounters`. */
   readonly totals: readonly number[];
   /** The buckets that are not empty. */
   readonly latencies: readonly (readonly [bucket: number, count: number])[];
@@ -27,7 +27,7 @@ export class LoadSum {
   /** Adds a sample. With the length of its window, the sum is per second. */
   add({ totals, latencies }: LoadSample, intervalMs = 1000): this {
     const scale = 1000 / intervalMs;
-    for (let at = 0; at < TOTALS; at++) this.totals[at]! += (totals[at] ?? 0) * scale;
+    for (let at = 0; at < TOTALS; at++) this.totals[at]! += totals[at]! * scale;
     for (const [bucket, count] of latencies) this.buckets.set(bucket, (this.buckets.get(bucket) ?? 0) + count * scale);
     return this;
   }

@@ -1,5 +1,5 @@
 /** Opens a volume's map after an acquisition or a handover, and closes it when the ownership ends. */
-import { ArchipelagoError, assert, type Epoch, type Log, supports } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log } from '../../base/index.ts';
 import { OpenMap } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
@@ -39,7 +39,6 @@ export async function openMap(
           ? { nextPageSequence: beginning.nextPageSequence }
           : { generation: beginning.generation },
       bootId: context.bootId,
-      allowsRegions: () => supports(context.level(), 'logRegions'),
       cache: context.pageCache,
       log,
     });
@@ -66,13 +65,7 @@ async function recordLoss(
 ): Promise<boolean> {
   if (lostWrites !== undefined && lostWrites.epoch >= lostEpoch) return false;
   const noticedAt = new Date(clock.wallMs()).toISOString();
-  try {
-    await registry.propose<'noteLoss'>({ type: 'noteLoss', id, epoch, lostEpoch, noticedAt });
-  } catch (error) {
-    // While some nodes do not support the command, only the client whose flush failed gets the error.
-    if (error instanceof ArchipelagoError && error.code === 'conflict') return false;
-    throw error;
-  }
+  await registry.propose<'noteLoss'>({ type: 'noteLoss', id, epoch, lostEpoch, noticedAt });
   await registry.propose<'releaseUnclean'>({ type: 'releaseUnclean', id, epoch });
   return true;
 }

@@ -2,7 +2,7 @@
  * Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log up to
  * date.
  */
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import { expectedByOwner, mayHaveGaps, type OpenLogOptions, type OpenMap } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
@@ -14,15 +14,14 @@ type OpenedLog = Pick<OpenMap, 'checkpoint' | 'flush' | 'recordEnd' | 'close'>;
  * takeover's store on failure.
  */
 export async function openOwnedLog<Options extends OpenLogOptions, Opened extends OpenedLog>(
-  context: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock' | 'onGarbageEvent' | 'snapshotsOf'>,
+  context: Pick<VolumeContext, 'registry' | 'blockStore' | 'clock' | 'onGarbageEvent' | 'snapshotsOf'>,
   record: VolumeRecord,
   open: (options: Options) => Promise<Opened>,
   options: Options,
 ): Promise<Opened> {
-  const { registry, level, blockStore, clock, onGarbageEvent } = context;
+  const { registry, blockStore, clock, onGarbageEvent } = context;
   const { takeover, epoch } = options;
   const ends = {
-    isEnabled: () => supports(level(), 'logEnds'),
     record: (end: NonNullable<VolumeRecord['logEnd']>) =>
       registry.propose<'noteLog'>({ type: 'noteLog', id: record.id, epoch, end }),
     clock: record.kind === 'volume' ? clock : null,
@@ -31,7 +30,7 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
   try {
     const expected = await expectedByOwner(blockStore, record, takeover, () => context.snapshotsOf?.(record.id) ?? []);
     log = await openTaken(open, { ...options, expected, ends, onGarbageEvent });
-    if (ends.isEnabled() && (!record.logEnd || expected === 'anything'))
+    if (!record.logEnd || expected === 'anything')
       await recordCreation(log, record.kind === 'volume' && takeover.header === null);
     return log;
   } catch (error) {

@@ -11,8 +11,8 @@ const FINISH_WAIT_MS = 3000;
 export interface Resize {
   readonly sizeBytes: number;
   readonly shrink: boolean;
-  /** If false, a volume with attached clients is not shrunk. Older nodes omit the field, which skips the check. */
-  readonly force?: boolean;
+  /** If false, a volume with attached clients is not shrunk. */
+  readonly force: boolean;
 }
 
 /** `otherClients` counts the clients on other nodes, which report a detach with a short delay. */
@@ -45,7 +45,7 @@ function commitSize(
     const { id } = volume.record;
     const { epoch } = served;
     // An import shrinks the volume that it has created while its own client is attached.
-    const refusesClients = force === false && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
+    const refusesClients = !force && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
     if (refusesClients) await waitForDetach(context, () => volume.clients + otherClients());
     return volume.whileStopped(served, async () => {
       if (refusesClients)

@@ -89,7 +89,7 @@ export class CopyAhead {
     const { stream } = block;
     // A client's write must have made a place for the own object, which may need a fold.
     if (stream === null || block.exclusive || (block.writable === null && block.growing === null)) return;
-    if (this.copies === MAX_COPIES || !volume.rules.usesExtents(block.entry)) return;
+    if (this.copies === MAX_COPIES) return;
     const units = this.findUnits(block, stream);
     const { unitBytes } = volume.rules;
     if (units === null || block.conflicts(units.first * unitBytes, units.end * unitBytes, true)) return;
@@ -99,7 +99,7 @@ export class CopyAhead {
   /** Returns the first run of shared units after the stream, unless it is still far. */
   private findUnits({ entry, index, writable }: Block, stream: WriteStream): UnitRange | null {
     const { rules, blockSizeBytes } = this.volume;
-    const granuleBytes = rules.granuleBytes(entry);
+    const { granuleBytes } = rules;
     const toUnit = (offset: number) => (Math.ceil(offset / granuleBytes) * granuleBytes) / rules.unitBytes;
     const position = stream.end - index * blockSizeBytes;
     const aheadBytes = Math.min(stream.end - stream.start, MAX_AHEAD_BYTES);
@@ -146,7 +146,7 @@ export class CopyAhead {
     try {
       await readComposed(block, offset, bytes, rules.unitBytes);
       const { own } = await growing.open([]);
-      await writeSparse(own, { offset, bytes }, rules.granuleBytes(block.entry));
+      await writeSparse(own, { offset, bytes }, rules.granuleBytes);
       await growing.record([units]);
     } finally {
       growing.release();

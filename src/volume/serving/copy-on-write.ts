@@ -34,7 +34,7 @@ export function mayCopy(rules: CopyRules, block: Block, { start, length }: Block
 
 /** Rounds an offset to a boundary of its granule, unless the block's own object already holds that granule. */
 function widen(rules: CopyRules, block: Block, offset: number, round = Math.ceil): number {
-  const granuleBytes = rules.granuleBytes(block.entry);
+  const { granuleBytes } = rules;
   if (offset % granuleBytes === 0 || block.owns(offset, 1, rules.unitBytes)) return offset;
   return round(offset / granuleBytes) * granuleBytes;
 }
@@ -168,7 +168,7 @@ export class CopyOnWrite implements BlockTask {
     const readEach = () =>
       settleAll(edges.map(({ offset, bytes }) => readComposed(block, offset, bytes, rules.unitBytes)));
     // One read for both edges costs less than two, unless much data lies between them.
-    if (edges.length < 2 || this.dataEnd - this.dataStart > rules.granuleBytes(block.entry)) return readEach();
+    if (edges.length < 2 || this.dataEnd - this.dataStart > rules.granuleBytes) return readEach();
     return readComposed(block, startBytes, this.buffer, rules.unitBytes).catch((error: unknown) => {
       // The error may lie in the bytes that this change replaces.
       if (mayBeBadSector(error)) return readEach();

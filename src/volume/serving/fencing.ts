@@ -186,7 +186,7 @@ export class BlockFencer {
     await this.fenceAll(batch);
     this.position = next;
     this.unrecordedFences += batch.length;
-    if (this.unrecordedFences < FENCES_PER_RECORD || !map.keepsRegions || !volume.admits || this.ended) return;
+    if (this.unrecordedFences < FENCES_PER_RECORD || !volume.admits || this.ended) return;
     this.unrecordedFences = 0;
     await map.recordChange({ kind: 'fencedBelow', index: next });
   }

@@ -28,11 +28,3 @@ export function selectFold(
   }
   return total > 0 ? selected : null;
 }
-
-/**
- * Like `selectFold` for the bitmap form, which has one base. Each snapshot repeats the copy of the newer source, so a
- * block that is half written is completed instead, and starts small after the next snapshot (ADR 19).
- */
-export function selectBitmapFold(entry: BlockEntry): number[] {
-  return countUnits(entry)[0]! >= UNITS / 2 ? [0, 1] : [0];
-}

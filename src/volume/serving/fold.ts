@@ -5,7 +5,7 @@ import { countUnits, extentsOf, type UnitRange } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { readExtents } from './composed-reads.ts';
 import type { CopyRules } from './copy-rules.ts';
-import { MAX_FOLDED_UNITS, selectBitmapFold, selectFold } from './fold-policy.ts';
+import { MAX_FOLDED_UNITS, selectFold } from './fold-policy.ts';
 import { withoutZeros } from './own-object.ts';
 
 export interface Fold {
@@ -29,7 +29,7 @@ export async function readFold(rules: CopyRules, block: Block, written: UnitRang
       const extents = remaining.filter((extent) => extent.source === source);
       try {
         for (const range of await readExtents(block, extents, rules.unitBytes))
-          data.push(...withoutZeros(range, rules.granuleBytes(entry)));
+          data.push(...withoutZeros(range, rules.granuleBytes));
       } catch (error) {
         if (!isUnreadable(error)) throw error;
         errors.set(source, error);
@@ -51,10 +51,6 @@ function selectSources(
   written: UnitRange,
   isReadable: (source: number) => boolean,
 ): number[] | null {
-  if (!rules.usesExtents(entry)) {
-    // Either source can stay as the only base.
-    return [selectBitmapFold(entry), [0], [1]].find((sources) => sources.every(isReadable)) ?? null;
-  }
   const isSound = (source: number) => isReadable(source) && rules.mayCopyFrom(entry.sources[source]!);
   const units = countUnits(entry);
   const hasSmallSound = units.some((count, source) => count <= MAX_FOLDED_UNITS && isSound(source));

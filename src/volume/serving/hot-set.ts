@@ -85,8 +85,8 @@ export class HotSet {
    */
   use(index: number): boolean {
     const number = Math.floor(index / REGION_BLOCKS);
-    const region = this.regions.get(number) ?? (this.options.map.isWhollyHot ? this.add(number) : null);
-    if (region === null || region.marking !== null) return false;
+    const region = this.regions.get(number);
+    if (region === undefined || region.marking !== null) return false;
     region.usedIn = this.interval;
     if (index === this.lastIndex + 1 && (index + 1) % REGION_BLOCKS === 0) this.markAhead(index + 1);
     this.lastIndex = index;
@@ -110,7 +110,7 @@ export class HotSet {
     let region = this.regions.get(number);
     if (region === undefined) {
       region = this.add(number);
-      if (!this.options.map.isWhollyHot) region.marking = this.markRegion(number, region);
+      region.marking = this.markRegion(number, region);
     }
     region.usedIn = this.interval;
     return region.marking ?? Promise.resolve();
@@ -169,11 +169,11 @@ export class HotSet {
     throw map.failed ?? sealed;
   }
 
-  /** Must be called when admission resumes, and when the feature level rises. */
+  /** Must be called when admission resumes. */
   scheduleCooling(): void {
     const { map, clock, responses } = this.options;
     if (this.timer !== null || clock === null || responses.revoked) return;
-    if (this.regions.size > 0 || (map.keepsRegions && map.regions.hot.length > 0))
+    if (this.regions.size > 0 || map.regions.hot.length > 0)
       this.timer = clock.setTimer(COOLING_INTERVAL_MS, () => this.cool());
   }
 
@@ -191,7 +191,7 @@ export class HotSet {
     if (!responses.admitting || map.failed) return;
     for (const number of this.findExpired()) if (!this.hasChanges(number)) this.regions.delete(number);
     this.interval++;
-    if (map.keepsRegions) this.recordCold();
+    this.recordCold();
     if (this.regions.size > 0) this.scheduleCooling();
   }
 
@@ -211,8 +211,7 @@ export class HotSet {
   }
 
   /**
-   * Records as cold all that is hot in the log, but not in use. That includes what an earlier, failed append has left,
-   * and the rest of a log that had no hot set.
+   * Records as cold all that is hot in the log, but not in use. That includes what an earlier, failed append has left.
    */
   private recordCold(): void {
     const { map } = this.options;

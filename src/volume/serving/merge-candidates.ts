@@ -22,12 +22,10 @@ export interface MergeCandidate {
   readonly index: number;
   /** The immutable sources to merge. */
   readonly sources: readonly MergeSource[];
-  /** False if the block must become plain or stay as it is. */
-  readonly isDivisible: boolean;
 }
 
 /** Returns the merge of all immutable sources. `isLive` refers to the entry's own object. */
-export function toCandidate(index: number, entry: BlockEntry, isLive: boolean, usesExtents: boolean): MergeCandidate {
+export function toCandidate(index: number, entry: BlockEntry, isLive: boolean): MergeCandidate {
   const sources = countUnits(entry).map((units, position) => {
     const { peakUnits, ...name } = entry.sources[position]!;
     const deadUnits = peakUnits - units;
@@ -35,7 +33,7 @@ export function toCandidate(index: number, entry: BlockEntry, isLive: boolean, u
     const isMostlyDead = deadUnits >= Math.max(MIN_DEAD_UNITS, isLive ? units : units + 1);
     return { ...name, units, deadUnits, isMostlyDead, isOldest: position === entry.sources.length - 1 };
   });
-  return { index, sources: sources.slice(isLive ? 1 : 0), isDivisible: usesExtents };
+  return { index, sources: sources.slice(isLive ? 1 : 0) };
 }
 
 /**
@@ -50,7 +48,7 @@ export function withoutSources(
     const rest = candidate.sources.filter((source) => !mustStay(source, candidate.index));
     if (rest.length === candidate.sources.length) return candidate;
     const sources = rest.filter(({ deadUnits }) => deadUnits > 0);
-    return candidate.isDivisible && sources.length > 0 ? { ...candidate, sources } : [];
+    return sources.length > 0 ? { ...candidate, sources } : [];
   });
 }
 

@@ -233,14 +233,14 @@ export class Merger {
 
   /** Merges the blocks that the policy selects, except the `busy` ones. Returns false if it had to stop early. */
   private async mergeAll(indexes: Iterable<number> | AsyncIterable<number>, busy: Set<number>): Promise<boolean> {
-    const { map, pages, rules } = this.volume;
+    const { map, pages } = this.volume;
     const candidates: MergeCandidate[] = [];
     for await (const index of indexes) {
       if (busy.has(index)) continue;
       while (pages.generationOf(index) === MISSING) await pages.load(index);
       const entry = pages.entryOf(index);
       if (entry === null || entry.sources.length === 1) continue;
-      candidates.push(toCandidate(index, entry, map.isLive(entry.sources[0].generation), rules.usesExtents(entry)));
+      candidates.push(toCandidate(index, entry, map.isLive(entry.sources[0].generation)));
       if (candidates.length === MAX_CANDIDATES && !(await this.mergeSelected(candidates.splice(0)))) return false;
     }
     return candidates.length === 0 || this.mergeSelected(candidates);
@@ -317,7 +317,7 @@ export class Merger {
     const confirmed: MergeCandidate[] = [];
     const corrected: MergeCandidate[] = [];
     for (const candidate of await this.policy.select(candidates)) {
-      const needsSample = candidate.isDivisible && candidate.sources.some(({ isMostlyDead }) => isMostlyDead);
+      const needsSample = candidate.sources.some(({ isMostlyDead }) => isMostlyDead);
       const checked = needsSample
         ? await this.sample(candidate).catch((error: unknown) => this.fail(error))
         : candidate;
@@ -363,12 +363,12 @@ export class Merger {
     const extents = nextStep(block, merge);
     if (block.merge !== merge || extents.length === 0) return;
     const { rules } = this.volume;
-    const { writable, entry } = block;
+    const { writable } = block;
     const ranges = await readExtents(block, extents, rules.unitBytes);
     await this.volume.markHot(block);
     const target = writable ?? (await this.openNewObject(block, merge));
     try {
-      await settleAll(ranges.map((range) => writeSparse(target, range, rules.granuleBytes(entry))));
+      await settleAll(ranges.map((range) => writeSparse(target, range, rules.granuleBytes)));
     } finally {
       if (target !== writable) target.release();
     }

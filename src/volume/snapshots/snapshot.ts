@@ -1,5 +1,5 @@
 /** The owner's part of a snapshot. */
-import { ArchipelagoError, type Epoch, type Generation, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
 import type { ScheduleRun, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { mapOf, ownFor } from '../operations.ts';
@@ -65,7 +65,7 @@ function snapshotFenced(
       served.confirmClosed();
       const createdAt = new Date(context.clock.wallMs()).toISOString();
       return await context.registry.propose<'snapshot' | 'scheduledSnapshot' | 'exportSnapshot'>({
-        ...selectCommand(context, run, exporter),
+        ...selectCommand(run, exporter),
         id,
         epoch,
         generation,
@@ -82,10 +82,9 @@ function snapshotFenced(
   });
 }
 
-function selectCommand({ level }: VolumeContext, run?: ScheduleRun, exporter?: string) {
+function selectCommand(run?: ScheduleRun, exporter?: string) {
   if (run !== undefined) return { type: 'scheduledSnapshot', run } as const;
-  if (exporter !== undefined && supports(level(), 'exportSnapshots'))
-    return { type: 'exportSnapshot', exporter } as const;
+  if (exporter !== undefined) return { type: 'exportSnapshot', exporter } as const;
   return { type: 'snapshot' } as const;
 }
 

@@ -21,7 +21,7 @@ function atQuota(): never {
   throw systemError('EDQUOT');
 }
 
-async function setUp(isAllowed = true) {
+async function setUp() {
   const directory = freshDirectory();
   onTestFinished(() => removeDirectory(directory));
   const takeOver = async (epoch: number, overrides: Partial<FileSystem> = {}, isClean = false) => {
@@ -41,12 +41,7 @@ async function setUp(isAllowed = true) {
     const renameSync = vi.fn(systemFiles.renameSync);
     const files = onServer({ ...systemFiles, renameSync, ...overrides, promises: { ...promises, ...steps } });
     const options = { directory, clusterId: 'cluster', clock: systemClock, sharedDirectory: true, files };
-    const store = await openFileStore(
-      { ...options, bootId: `${epoch}`, allowsLinkFences: () => isAllowed },
-      (await pinStore(options)).pin,
-      null,
-      true,
-    );
+    const store = await openFileStore({ ...options, bootId: `${epoch}` }, (await pinStore(options)).pin, null, true);
     onTestFinished(() => store.close());
     if (epoch === 1) await store.writeBlock(GENERATION, 0, OLD);
     const volume = await owner(store, 1, epoch, isClean);
@@ -72,11 +67,11 @@ async function setUp(isAllowed = true) {
   return { first: await takeOver(1), takeOver, staged, path: objectPath(directory, GENERATION, 0) };
 }
 
-it.each([true, false])('renames over the object only below the feature level (allowed: %s)', async (isAllowed) => {
-  const { first, path, staged } = await setUp(isAllowed);
+it('never renames over the object', async () => {
+  const { first, path, staged } = await setUp();
   const { ino } = statSync(path);
   await first.fence();
-  expect(first.calls.rename.mock.calls.some(([, to]) => to === path)).toBe(!isAllowed);
+  expect(first.calls.rename.mock.calls.some(([, to]) => to === path)).toBe(false);
   expect(statSync(path).ino).not.toBe(ino);
   expectBytes(await first.read(), OLD);
   expect(staged()).toEqual([]);

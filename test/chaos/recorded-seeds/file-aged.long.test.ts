@@ -3,7 +3,8 @@ import { FILE_AGED } from '../../../chaos/sim/file/scenario.ts';
 import { itCatchesBugsAtRecordedSeeds, itReaches } from '../seeds.ts';
 
 itReaches(FILE_AGED, 30, [
-  'entriesBelowLevel5',
+  'changesOfOldPageEntries',
+  'changesOfOldJournalEntries',
   'extentEntries',
   'folds',
   'mergesOfExtents',

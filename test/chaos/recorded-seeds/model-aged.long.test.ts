@@ -3,7 +3,8 @@ import { MODEL_AGED } from '../../../chaos/sim/model/aged.ts';
 import { itCatchesBugsAtRecordedSeeds, itReaches } from '../seeds.ts';
 
 itReaches(MODEL_AGED, 30, [
-  'entriesBelowLevel5',
+  'changesOfOldPageEntries',
+  'changesOfOldJournalEntries',
   'extentEntries',
   'folds',
   'mergesOfExtents',

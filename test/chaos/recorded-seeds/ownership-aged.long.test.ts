@@ -3,7 +3,7 @@ import { OWNERSHIP_AGED } from '../../../chaos/sim/ownership/aged.ts';
 import { itCatchesBugsAtRecordedSeeds, itReaches, itRunsClean } from '../seeds.ts';
 
 itReaches(OWNERSHIP_AGED, 30, [
-  'entriesBelowLevel5',
+  'bitmapEntries',
   'extentEntries',
   'folds',
   'mergesOfExtents',

@@ -3,7 +3,8 @@ import { VOLUME_AGED } from '../../../chaos/sim/volume/aged.ts';
 import { itCatchesBugsAtRecordedSeeds, itReaches } from '../seeds.ts';
 
 itReaches(VOLUME_AGED, 30, [
-  'entriesBelowLevel5',
+  'changesOfOldPageEntries',
+  'changesOfOldJournalEntries',
   'extentEntries',
   'folds',
   'mergesOfExtents',

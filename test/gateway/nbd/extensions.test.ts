@@ -7,9 +7,9 @@ import { noise, RawClient, requestHeader, serve } from './support.ts';
 
 const PIECE = 64 * 1024;
 
-async function setUp(level = 4) {
+async function setUp() {
   const { volumes, registry, change } = createRecords('v', 'v@1', 'v@ü', 'w', 'w@1');
-  const { path } = await serve(volumes, { registry: { ...registry, level: () => level }, limits: { maxBytes: SIZE } });
+  const { path } = await serve(volumes, { registry, limits: { maxBytes: SIZE } });
   const client = new RawClient(path);
   await client.greet();
   await client.ask(nbd.OPT_STRUCTURED_REPLY);
@@ -85,11 +85,10 @@ it('keeps a base across a rename, and fails once it is gone, whatever has its na
 });
 
 it.each([
-  [3, 'v', 0],
-  [4, 'v', nbd.TRANSMIT_SEND_CACHE | nbd.TRANSMIT_SEND_FAST_ZERO],
-  [4, 'v@1', nbd.TRANSMIT_SEND_CACHE],
-])('at feature level %i, announces for %s the flags %i', async (level, name, flags) => {
-  const [info] = await (await setUp(level)).go(name);
+  ['v', nbd.TRANSMIT_SEND_CACHE | nbd.TRANSMIT_SEND_FAST_ZERO],
+  ['v@1', nbd.TRANSMIT_SEND_CACHE],
+])('announces for %s the flags %i', async (name, flags) => {
+  const [info] = await (await setUp()).go(name);
   expect(info!.data.readUInt16BE(10) & (nbd.TRANSMIT_SEND_CACHE | nbd.TRANSMIT_SEND_FAST_ZERO)).toBe(flags);
 });
 

@@ -13,7 +13,7 @@ const GUEST = guestExportName(id(1), 'ours');
 
 function serveDisk(volume = new RamVolume(MIB), overrides: Partial<ExportRegistry> = {}) {
   const catalog = new VolumeCatalog(new Map(), new Map());
-  const registry: ExportRegistry = { catalog, current: async (lookUp) => lookUp(true), level: () => 7 };
+  const registry: ExportRegistry = { catalog, current: async (lookUp) => lookUp(true) };
   return serve({ disk: volume }, { registry: { ...registry, clusterId: 'ours', ...overrides } });
 }
 
@@ -132,9 +132,4 @@ it('never leads to an old volume that has the id as its name', async () => {
   const catalog = new VolumeCatalog(new Map([[record.id, record]]), new Map([[record.name, record.id]]));
   const { uri } = await serveDisk(undefined, { catalog });
   await expect(NbdClient.connect(uri(GUEST))).rejects.toMatchObject({ code: 'not-found' });
-});
-
-it('is refused while a node may return to version 0.6.0', async () => {
-  const { uri } = await serveDisk(undefined, { level: () => 6 });
-  await expect(NbdClient.connect(uri(GUEST))).rejects.toThrow('needs feature level 7');
 });

@@ -20,7 +20,7 @@ async function serveDisk() {
   const catalog = new VolumeCatalog(new Map([[record.id, record]]), ids);
   const served = await serve(
     { disk: new RamVolume(MIB) },
-    { registry: { catalog, current: async (lookUp) => lookUp(true), level: () => 6, clusterId: 'ours', writers } },
+    { registry: { catalog, current: async (lookUp) => lookUp(true), clusterId: 'ours', writers } },
   );
   return { ...served, record, ids, writers, departures };
 }

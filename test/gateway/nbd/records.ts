@@ -30,7 +30,7 @@ export function createRecords(...names: string[]) {
     change(name, { name, kind, originId, root: null, labels: {}, blockSizeBytes: 4 << 20 });
     volumes[name] = new RamVolume(SIZE, { readOnly: kind === 'snapshot', schedule: setImmediate });
   }
-  const registry: ExportRegistry = { catalog, current: async (lookUp) => lookUp(true), level: () => 4 };
+  const registry: ExportRegistry = { catalog, current: async (lookUp) => lookUp(true) };
   return { volumes, registry, change };
 }
 

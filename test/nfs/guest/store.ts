@@ -27,16 +27,16 @@ const rpcCount = () => Number(/^rpc (\d+)/m.exec(readFileSync('/proc/net/rpc/nfs
 let stores = 0;
 
 /** Opens a new store on a host and on the next one. */
-async function open(host = 1, hasLinkFences = true) {
+async function open(host = 1) {
   const name = `store-${process.pid}-${++stores}`;
-  const options = { sharedDirectory: true, allowsLinkFences: () => hasLinkFences };
+  const options = { sharedDirectory: true };
   const at = (each: number) => openFiles(`${mountOf(each)}/${name}`, { ...options, bootId: `host${each}` });
   const [first, second] = await Promise.all([at(host), at(host + 1)]);
   return { name, first, second, end: async () => void (await Promise.all([first.close(), second.close()])) };
 }
 
-async function openForTest(host = 1, hasLinkFences = true) {
-  const opened = await open(host, hasLinkFences);
+async function openForTest(host = 1) {
+  const opened = await open(host);
   onTestFinished(opened.end);
   return opened;
 }
@@ -78,12 +78,8 @@ it('needs few RPCs for the first read of a block', async () => {
   expect(count).toBeLessThan(30);
 });
 
-it.each([
-  { host: 1, hasLinkFences: false, renamedIn: /^blocks\// },
-  { host: 1, hasLinkFences: true, renamedIn: /\/claims\// },
-  { host: 3, hasLinkFences: true, renamedIn: /\/claims\// },
-])('fences an object that another program has open: %o', async ({ host, hasLinkFences, renamedIn }) => {
-  const { first, second, name } = await openForTest(host, hasLinkFences);
+it.each([1, 3])('fences an object that another program of host %i has open', async (host) => {
+  const { first, second, name } = await openForTest(host);
   const { object } = await busyOwner(first);
   const fd = openSync(objectPath(`${mountOf(host)}/${name}`, GENERATION, 0), 'r');
   onTestFinished(() => closeSync(fd));
@@ -92,7 +88,7 @@ it.each([
   console.log(`fence: ${rpcCount() - before} RPCs`);
   // A takeover can cancel the client's own rename only if that is in `claims`.
   const renamed = globSync(['blocks/*/.nfs*', 'volumes/*/*/claims/.nfs*'], { cwd: `${EXPORT}/${name}` });
-  expect(renamed).toEqual([expect.stringMatching(renamedIn)]);
+  expect(renamed).toEqual([expect.stringMatching(/\/claims\//)]);
   await done((waiter) => object.write(4096, PAGE, waiter));
   expectBytes(await readOf((await owner(second, 1, 3, false)).object(GENERATION, 0), 4096, 4096), PAGE);
 });

@@ -149,7 +149,9 @@ describe.each([4, 5])('at level %i', (level) => {
 
   test('the request of version 0.4.0 is served', async () => {
     const { cluster, time } = await newSlowCluster(level);
-    const resizing = cluster.nodes.get('n2')!.request('resize', { id: DISK, sizeBytes: MIB, shrink: true });
+    const resizing = cluster.nodes
+      .get('n2')!
+      .request('resize', { id: DISK, sizeBytes: MIB, shrink: true, force: true });
     expect(await time.until(resizing)).toMatchObject({ sizeBytes: MIB });
   });
 });

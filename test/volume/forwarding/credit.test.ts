@@ -55,7 +55,6 @@ async function openVolumes(count: number, limits: Partial<Limits>) {
 it.each<{ name: string; limits: Partial<Limits>; bytes: number; count: number; expected: number[] }>([
   { name: 'requests', limits: DATA_LINK_LIMITS, bytes: 512, count: 600, expected: [600, 424, 32] },
   { name: 'bytes', limits: DATA_LINK_LIMITS, bytes: 512 << 10, count: 100, expected: [100, 44, 2] },
-  { name: 'the credit of version 0.4.0', limits: {}, bytes: 512, count: 600, expected: [600, 424, 0] },
 ])('divides $name between stalled volumes, and sends the rest later', async ({ limits, bytes, count, expected }) => {
   const { link, volumes } = await openVolumes(expected.length, limits);
   // The second round shows that the first has returned its credit.

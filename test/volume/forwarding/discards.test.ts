@@ -4,7 +4,6 @@ import { Io } from '../../../chaos/fixtures/served-volume.ts';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { IO_ZERO } from '../../../src/volume/device.ts';
-import { ioCodec } from '../../../src/volume/forwarding/wire.ts';
 import { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { attach, cluster, ownedByA } from '../ownership-support.ts';
 
@@ -26,9 +25,4 @@ test('a forwarded discard succeeds on a full store, and the next write of zeroes
     expect(full.mock.lastCall?.[0]).not.toBe(io);
     expect(io.result?.code).toBe(isDiscard ? undefined : 'no-space');
   }
-});
-
-test('a zeroing request of version 0.5.0 is no discard', () => {
-  const message = ioCodec.decode(Buffer.from('080110031800208004280030013800', 'hex'));
-  expect([message.kind, message.length, message.isDiscard]).toEqual([IO_ZERO, 512, false]);
 });

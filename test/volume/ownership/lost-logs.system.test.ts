@@ -9,8 +9,14 @@ import { filesBelow } from '../../../chaos/process/store-files.ts';
 import { flush, read, write } from '../../../chaos/sim/ownership/io.ts';
 import { ArchipelagoError, silentLog, Turns } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
-import { ClosedLogs, GcCycle, PageCache } from '../../../src/mapper/index.ts';
-import { type Command, doubtLabel, LOG_IS_MISSING, UNKNOWN_LOG_END } from '../../../src/registry/index.ts';
+import { ClosedLogs, GcCycle, OpenMap, PageCache } from '../../../src/mapper/index.ts';
+import {
+  type Command,
+  doubtLabel,
+  LATEST_LEVEL,
+  LOG_IS_MISSING,
+  UNKNOWN_LOG_END,
+} from '../../../src/registry/index.ts';
 import { type Device, IoMeter, Volumes } from '../../../src/volume/index.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { freshDirectory, openFiles, removeDirectory } from '../../blocker/support.ts';
@@ -30,9 +36,13 @@ class Host {
   private readonly devices: Device[] = [];
   private stopListening = (): void => undefined;
 
-  static async start(level: number): Promise<Host> {
+  /** Owners act like those of 0.3.0, which neither checkpoint a new log nor record its end. */
+  isOld = false;
+
+  static async start(isOld = false): Promise<Host> {
     const host = new Host();
-    host.story.do({ type: 'raiseLevel', level });
+    host.isOld = isOld;
+    host.story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
     await host.boot();
     onTestFinished(async () => {
       host.story.do({ type: 'remove', id: host.id, epoch: host.record.epoch });
@@ -53,6 +63,7 @@ class Host {
     lease.extend(Number.POSITIVE_INFINITY);
     const propose = async (command: Command) => {
       await new Promise((resolve) => setImmediate(resolve));
+      if (this.isOld && command.type === 'noteLog') return undefined as never;
       const result = story.apply(command);
       if ('error' in result) throw ArchipelagoError.fromBody(result.error);
       return result.ok as never;
@@ -91,8 +102,15 @@ class Host {
     await this.store.close();
   }
 
+  /** Like `halt`, but later owners are of this version. */
+  async haltForUpgrade(): Promise<void> {
+    await this.halt();
+    this.isOld = false;
+  }
+
   async attach(): Promise<Device> {
-    const device = await this.volumes.attach('disk');
+    const checkpoint = this.isOld ? vi.spyOn(OpenMap.prototype, 'checkpoint').mockResolvedValue(null) : null;
+    const device = await this.volumes.attach('disk').finally(() => checkpoint?.mockRestore());
     this.devices.push(device);
     return device;
   }
@@ -150,7 +168,7 @@ const DAMAGES: Record<string, Parameters<Host['damage']>[0]> = {
 };
 
 async function expectRefusalUntilRestored(host: Host, damage: string) {
-  await host.halt();
+  await host.haltForUpgrade();
   const undo = host.damage(DAMAGES[damage]!);
   for (let start = 0; start < 2; start++) {
     await host.boot();
@@ -165,26 +183,26 @@ async function expectRefusalUntilRestored(host: Host, damage: string) {
 }
 
 describe.each([
-  [4, 'released', 'the log is missing'],
-  [4, 'released', 'the header is missing'],
-  [4, 'killed', 'the log is missing'],
-  [4, 'killed', 'the header is missing'],
-  [4, 'killed', 'the last segment is missing'],
-  [4, 'killed', 'the last segment is cut'],
-  [3, 'released', 'the log is missing'],
-  [3, 'released', 'the header is missing'],
-  [3, 'killed', 'the log is missing'],
-])('at level %i, after the owner was %s, when %s', (level, end, damage) => {
+  [false, 'released', 'the log is missing'],
+  [false, 'released', 'the header is missing'],
+  [false, 'killed', 'the log is missing'],
+  [false, 'killed', 'the header is missing'],
+  [false, 'killed', 'the last segment is missing'],
+  [false, 'killed', 'the last segment is cut'],
+  [true, 'released', 'the log is missing'],
+  [true, 'released', 'the header is missing'],
+  [true, 'killed', 'the log is missing'],
+])('without a recorded end: %s, after the owner was %s, when %s', (isOld, end, damage) => {
   it('rejects clients and garbage collection across restarts, until the files are restored', async () => {
-    const host = await Host.start(level);
+    const host = await Host.start(isOld);
     await host.fill(0);
-    if (level === 4) await expect.poll(() => host.record.logEnd?.segment).toBe(1);
+    if (!isOld) await expect.poll(() => host.record.logEnd?.segment).toBe(1);
     if (end === 'released') await host.volumes.release(host.id);
     await expectRefusalUntilRestored(host, damage);
   });
 });
 
-describe('below level 4, after the only owner was killed', () => {
+describe('without a recorded end, after the only owner was killed', () => {
   it.each<[string, string, (host: Host) => Promise<unknown>]>([
     ['a snapshot', 'the log is missing', (host) => host.volumes.snapshot(host.id, 'monday')],
     ['a snapshot', 'the header is missing', (host) => host.volumes.snapshot(host.id, 'monday')],
@@ -199,7 +217,7 @@ describe('below level 4, after the only owner was killed', () => {
       },
     ],
   ])('rejects clients and garbage collection after %s, while %s', async (_history, damage, prepare) => {
-    const host = await Host.start(3);
+    const host = await Host.start(true);
     await host.fill(0);
     await prepare(host);
     await expectRefusalUntilRestored(host, damage);
@@ -209,9 +227,9 @@ describe('below level 4, after the only owner was killed', () => {
     ['before its log had settled', /^(settled|cache|mount)/],
     ['before its journal was synced', /^(journal|cache|mount)/],
   ])('collects garbage if a new volume lost its page cache %s', async (_when, lost) => {
-    const host = await Host.start(3);
+    const host = await Host.start(true);
     await write(await host.attach(), 0, 1);
-    await host.halt();
+    await host.haltForUpgrade();
     for (const path of filesBelow(host.logs)) if (lost.test(basename(path))) rmSync(path);
     await host.boot();
     await host.collect();
@@ -219,11 +237,11 @@ describe('below level 4, after the only owner was killed', () => {
   });
 
   it('takes no snapshot from before a revert as evidence of the new log', async () => {
-    const host = await Host.start(3);
+    const host = await Host.start(true);
     await host.fill(0);
     const snapshot = await host.volumes.snapshot(host.id, 'monday');
     await host.volumes.release(host.id);
-    await host.halt();
+    await host.haltForUpgrade();
     host.story.do({ type: 'revert', id: host.id, epoch: host.record.epoch, snapshotId: snapshot.id });
     host.story.acquire(host.id, 'a');
     await host.boot();
@@ -233,7 +251,7 @@ describe('below level 4, after the only owner was killed', () => {
 });
 
 it('serves a repaired volume without a restart', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   await host.fill(2);
   await host.volumes.release(host.id);
   const undo = host.damage(DAMAGES['the header is missing']!);
@@ -243,39 +261,36 @@ it('serves a repaired volume without a restart', async () => {
 });
 
 it('has a checkpoint and a record of its log when the first client is admitted', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   await host.attach();
   expect(host.record.logEnd).toMatchObject({ segment: 0 });
   expect(await host.store.readHeader(host.id)).not.toBeNull();
 });
 
-it('records nothing below level 4, and records the log at the first flush after the raise', async () => {
-  const host = await Host.start(3);
+it('records the end of a log of 0.3.0 when the volume is first opened', async () => {
+  const host = await Host.start(true);
   await host.fill(0);
   expect(host.record).not.toHaveProperty('logEnd');
-  host.story.do({ type: 'raiseLevel', level: 4 });
-  await host.fill(1);
-  await expect.poll(() => host.record.logEnd).toMatchObject({ segment: 0 });
+  await host.haltForUpgrade();
+  await host.boot();
+  expect(await read(await host.attach(), 0)).toBe(1);
+  expect(host.record.logEnd).toHaveProperty('segment');
 });
 
-it.each([3, 4])(
-  'opens a never-written volume whose owners all died before they created its log, at level %i',
-  async (level) => {
-    const host = await Host.start(3);
-    await host.halt();
-    for (let owner = 0; owner < 3; owner++) {
-      host.story.startNode('a');
-      host.story.acquire(host.id, 'a');
-    }
-    host.story.do({ type: 'raiseLevel', level });
-    await host.boot();
-    await host.collect();
-    expect(await read(await host.attach(), 0)).toBe(0);
-  },
-);
+it('opens a never-written volume whose owners all died before they created its log', async () => {
+  const host = await Host.start();
+  await host.halt();
+  for (let owner = 0; owner < 3; owner++) {
+    host.story.startNode('a');
+    host.story.acquire(host.id, 'a');
+  }
+  await host.boot();
+  await host.collect();
+  expect(await read(await host.attach(), 0)).toBe(0);
+});
 
 it('serves a new volume in a store that has no space for its first checkpoint', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   const takeOver = host.store.takeOver.bind(host.store);
   vi.spyOn(host.store, 'takeOver').mockImplementation(async (...given) => {
     const takeover = await takeOver(...given);
@@ -286,7 +301,7 @@ it('serves a new volume in a store that has no space for its first checkpoint', 
 });
 
 it('starts a new log after a revert', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   await host.fill(0);
   const snapshot = await host.volumes.snapshot(host.id, 'monday');
   await host.volumes.release(host.id);
@@ -296,7 +311,7 @@ it('starts a new log after a revert', async () => {
 });
 
 it('serves what is left of a journal once the loss is accepted', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   await host.fill(0);
   await host.volumes.root(host.id);
   await host.fill(1);
@@ -312,7 +327,7 @@ it('serves what is left of a journal once the loss is accepted', async () => {
 });
 
 it('neither serves nor snapshots a doubtful volume, and gives it no empty log', async () => {
-  const host = await Host.start(3);
+  const host = await Host.start();
   host.story.do({ type: 'label', id: host.id, labels: doubtLabel(LOG_IS_MISSING) });
   const refusal = {
     code: 'conflict',
@@ -326,7 +341,7 @@ it('neither serves nor snapshots a doubtful volume, and gives it no empty log', 
 });
 
 it('records the end of an adopted log when the volume is first opened', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   await host.fill(0);
   await host.halt();
   host.story.do({ type: 'noteLog', id: host.id, epoch: host.record.epoch, end: UNKNOWN_LOG_END });
@@ -336,7 +351,7 @@ it('records the end of an adopted log when the volume is first opened', async ()
 });
 
 it('records a refused attach for the health assessment, until one succeeds', async () => {
-  const host = await Host.start(4);
+  const host = await Host.start();
   const refusals = () => host.meter.failedVolumes('attach', Number.POSITIVE_INFINITY);
   await host.fill(0);
   await host.volumes.release(host.id);

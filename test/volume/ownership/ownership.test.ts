@@ -522,15 +522,15 @@ test('shrunk space reads as zeros after the volume grows again', async () => {
   await cluster.until(write(b, 2 * BLOCK_BYTES, 8, 4096));
   const { volumes } = cluster.node('a');
   await expect(
-    cluster.until(volumes.resize(volumeId(), { sizeBytes: 2 * BLOCK_BYTES + 3072, shrink: false })),
+    cluster.until(volumes.resize(volumeId(), { sizeBytes: 2 * BLOCK_BYTES + 3072, shrink: false, force: true })),
   ).rejects.toMatchObject({
     code: 'conflict',
   });
   const pastEnd = write(b, 7 * BLOCK_BYTES, 1).catch((error: { code: string }) => error.code);
   await cluster.until(pastEnd);
-  await cluster.until(volumes.resize(volumeId(), { sizeBytes: 2 * BLOCK_BYTES + 3072, shrink: true }));
+  await cluster.until(volumes.resize(volumeId(), { sizeBytes: 2 * BLOCK_BYTES + 3072, shrink: true, force: true }));
   await expect(cluster.until(write(b, 3 * BLOCK_BYTES, 1))).rejects.toMatchObject({ code: 'invalid-argument' });
-  await cluster.until(volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false }));
+  await cluster.until(volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false, force: false }));
   for (const device of [a, b]) {
     expect(await cluster.until(read(device, BLOCK_BYTES, BLOCK_BYTES))).toBe(9);
     expect(await cluster.until(read(device, 2 * BLOCK_BYTES, 3072))).toBe(8);
@@ -547,7 +547,7 @@ test('shrunk space left on a full store is dropped once there is free space', as
   for (let block = 0; block < 8; block++) await cluster.until(write(a, block * BLOCK_BYTES, 9, 4096));
   const { volumes, store } = cluster.node('a');
   store.faults.noSpace = 1;
-  await cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true }));
+  await cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true, force: true }));
   expect(cluster.record('v').zeroFromBytes).toBe(BLOCK_BYTES);
   expect(await cluster.until(read(a, 0, 4096))).toBe(9);
   cluster.kill('a');
@@ -559,7 +559,9 @@ test('shrunk space left on a full store is dropped once there is free space', as
   const b = await cluster.until(attached);
   await cluster.turns(200, 5000);
   expect(cluster.record('v').zeroFromBytes).toBe(null);
-  await cluster.until(cluster.node('b').volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false }));
+  await cluster.until(
+    cluster.node('b').volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false, force: false }),
+  );
   expect(await cluster.until(read(b, 0, 4096))).toBe(9);
   expect(await cluster.until(read(b, 4 * BLOCK_BYTES, BLOCK_BYTES))).toBe(0);
 });

@@ -16,7 +16,8 @@ const SHRUNK_BYTES = BLOCK_BYTES + 512;
 let a: Device;
 
 const volumesOf = (node: string) => cluster.node(node).volumes;
-const resize = (sizeBytes: number, node = 'a') => volumesOf(node).resize(volumeId(), { sizeBytes, shrink: true });
+const resize = (sizeBytes: number, node = 'a') =>
+  volumesOf(node).resize(volumeId(), { sizeBytes, shrink: true, force: true });
 const isPending = () => cluster.record('v').zeroFromBytes !== null;
 
 beforeEach(async () => {

@@ -10,7 +10,8 @@ import { attach, cluster, handOver, ownedByA, volumeId } from '../ownership-supp
 const SUB_BLOCK_BYTES = BLOCK_BYTES / 64;
 const owner = () => cluster.node(cluster.record('v').owner!.node).volumes;
 const snapshot = (name: string) => cluster.until(owner().snapshot(volumeId(), name));
-const resize = (sizeBytes: number) => cluster.until(owner().resize(volumeId(), { sizeBytes, shrink: true }));
+const resize = (sizeBytes: number) =>
+  cluster.until(owner().resize(volumeId(), { sizeBytes, shrink: true, force: true }));
 
 type Range = [start: number, end: number];
 

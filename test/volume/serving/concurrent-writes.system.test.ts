@@ -32,16 +32,13 @@ interface Load {
   /** The chance that the whole volume is rewritten before a burst, and that an I/O is large. */
   readonly rewrites: number;
   readonly largeIos: number;
-  /** The number of I/Os after which the feature level rises. */
-  readonly extentsAfter: number;
 }
 
-const BITMAPS: Load = { bursts: 6, burstIos: 60, rewrites: 0.4, largeIos: 0.1, extentsAfter: Number.POSITIVE_INFINITY };
-const EXTENTS: Load = { bursts: 40, burstIos: 12, rewrites: 0, largeIos: 0.005, extentsAfter: 45 };
+const LONG_BURSTS: Load = { bursts: 6, burstIos: 60, rewrites: 0.4, largeIos: 0.1 };
+const MANY_SNAPSHOTS: Load = { bursts: 40, burstIos: 12, rewrites: 0, largeIos: 0.005 };
 
 class Run {
   mostSources = 0;
-  private submitted = 0;
   private readonly load: Load;
   failedChanges = 0;
   private readonly prng: Prng;
@@ -91,7 +88,6 @@ class Run {
     map.store.object = (...name) => this.watch(object(...name));
     store.immutableObject = (...name) => this.watch(immutableObject(...name));
     this.served = serve(store, map, {
-      allowsExtents: () => this.submitted > this.load.extentsAfter,
       fencing: { clock: new ManualClock(), log: silentLog },
     });
   }
@@ -153,7 +149,6 @@ class Run {
   }
 
   private submit(io: Io, next: (() => void) | null): void {
-    this.submitted++;
     this.ios.push(io);
     this.inFlight++;
     io.onDone = () => {
@@ -200,10 +195,10 @@ class Run {
 }
 
 test.each([
-  ['bitmaps', BITMAPS, SEEDS, 2],
-  ['extents', EXTENTS, SEEDS / 4, 8],
+  ['long bursts', LONG_BURSTS, SEEDS, 3],
+  ['many snapshots', MANY_SNAPSHOTS, SEEDS / 4, 8],
 ])(
-  'concurrent I/O on %s matches the model, with failing store operations and kills',
+  'concurrent I/O with %s matches the model, with failing store operations and kills',
   async (_, load, seeds, sources) => {
     let mostSources = 0;
     let failedChanges = 0;
@@ -216,6 +211,6 @@ test.each([
       mostSources = Math.max(mostSources, run.mostSources);
     }
     expect(failedChanges).toBeGreaterThan(seeds);
-    expect(mostSources).toBe(sources);
+    expect(mostSources).toBeGreaterThanOrEqual(sources);
   },
 );

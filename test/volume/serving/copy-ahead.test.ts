@@ -88,10 +88,3 @@ test('nothing is copied from a source on the damage record', async () => {
   volume.damaged.add(volume.entry().sources[0].generation);
   expect(await writeUnits(volume, 0, 20)).not.toContain('read');
 });
-
-test('below the feature level, nothing is copied ahead', async () => {
-  const volume = await SharedVolume.start();
-  volume.allowsExtents = false;
-  await writeUnits(volume, 0, 16);
-  expect(volume.units()[0]).toBe(16);
-});

@@ -144,7 +144,7 @@ test('writes wait only for the creation of the object, not for its record', asyn
   expect(await clone.roundTrips()).toEqual(['create 0+1', 'write 1+1, write 2+1, journal', 'journal']);
 });
 
-test('reads and overwrites of other sub-blocks continue during a copy, whose own range waits for the record', async () => {
+test('reads and overwrites of other sub-blocks continue during a copy, whose range waits for the record', async () => {
   const clone = await (await Clone.start()).makePartial();
   const copy = clone.write(0, SUB_BLOCK);
   const others = [clone.submit(IO_READ, SUB_BLOCK, SUB_BLOCK), clone.write(BLOCK - SUB_BLOCK, SUB_BLOCK)];
@@ -165,9 +165,11 @@ test('a copy waits for a read of any part of its sub-block, because its record m
 
 test('small writes that fill a sub-block share one change and read nothing', async () => {
   const clone = await Clone.start();
-  for (let sector = 0; sector < 4; sector++) clone.write(sector * SECTOR, SECTOR, 1 + sector);
+  // A fourth write would make a stream, which is copied ahead.
+  for (const sector of [0, 1]) clone.write(sector * SECTOR, SECTOR, 1 + sector);
+  clone.write(2 * SECTOR, 2 * SECTOR, 3);
   expect(await clone.roundTrips()).toEqual(['create 0+1', 'journal']);
-  expect(await clone.sectors(0, SUB_BLOCK)).toEqual([1, 2, 3, 4]);
+  expect(await clone.sectors(0, SUB_BLOCK)).toEqual([1, 2, 3, 3]);
 });
 
 test('writes that arrive during the read of the edges join the change, in their order', async () => {
@@ -182,8 +184,8 @@ test('writes that arrive during the read of the edges join the change, in their 
 
 test('unaligned sequential writes share one change, which reads only its two edges', async () => {
   const clone = await Clone.start();
-  for (let place = 0; place < 8; place++) clone.write(SECTOR + place * SUB_BLOCK, SUB_BLOCK);
-  expect(await clone.roundTrips()).toEqual(['read 0+0.25, read 8.25+0.75', 'create 0+9', 'journal']);
+  for (let place = 0; place < 3; place++) clone.write(SECTOR + place * SUB_BLOCK, SUB_BLOCK);
+  expect(await clone.roundTrips()).toEqual(['read 0+0.25, read 3.25+0.75', 'create 0+4', 'journal']);
 });
 
 test('successive copies reuse one buffer', async () => {

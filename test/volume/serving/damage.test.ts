@@ -1,7 +1,7 @@
 /** Bad sectors and missing block objects affect only the requests that need their bytes. */
 import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Epoch } from '../../../src/base/index.ts';
-import { IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
+import { IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { checkDeadData } from '../../../src/volume/serving/dead-data.ts';
 import { toCandidate } from '../../../src/volume/serving/merge-candidates.ts';
 import { BLOCK, SharedVolume, UNIT } from './extents-support.ts';
@@ -26,20 +26,10 @@ describe('a bad sector in a base', () => {
     await volume.verify();
   });
 
-  it('fails no write that would have completed a block in bitmap form', async () => {
-    const volume = await start(BLOCK - 1, BLOCK);
-    volume.allowsExtents = false;
-    await volume.write(0, BLOCK / 2);
-    await volume.snapshot();
-    await volume.write(0);
-    await volume.submit(IO_READ, 0, BLOCK - 1);
-    expect(volume.units()).toEqual([512, 512]);
-  });
-
   it('does not prevent the merge of the rest', async () => {
     const volume = await start(0, BLOCK);
     await volume.write(0, BLOCK - UNIT);
-    const candidate = toCandidate(0, volume.entry(), true, true);
+    const candidate = toCandidate(0, volume.entry(), true);
     expect(await checkDeadData(volume.served.blockOf(0), candidate, UNIT)).toBe(candidate);
   });
 });

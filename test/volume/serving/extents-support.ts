@@ -21,7 +21,6 @@ export class SharedVolume {
   /** Every read of this byte fails. */
   badByte: { generation: number; offset: number } | null = null;
   readonly warn = vi.fn();
-  allowsExtents = true;
   served!: ServedVolume;
   private readonly content: Buffer;
   private readonly blockSizeBytes: number;
@@ -56,7 +55,6 @@ export class SharedVolume {
     this.served = serve(this.store, map, {
       blockSizeBytes: this.blockSizeBytes,
       sizeBytes: this.content.length,
-      allowsExtents: () => this.allowsExtents,
       isOnDamageRecord: ({ generation }) => this.damaged.has(generation),
       fencing: { clock: new ManualClock(), log: Object.create(silentLog, { warn: { value: this.warn } }) as Log },
     });

@@ -1,4 +1,4 @@
-/** Copy-on-write in extents: what a write costs, folds, damaged sources, and changes of the feature level. */
+/** Copy-on-write in extents: what a write costs, folds, damaged sources, and entries in bitmap form. */
 import { expect, test } from 'vitest';
 import { Io } from '../../../chaos/fixtures/served-volume.ts';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
@@ -121,19 +121,15 @@ test('what a previous owner has left in unrecorded units never appears', async (
   await volume.verify();
 });
 
-test('entries keep the bitmap form until the level rises, and keep their extents if it falls', async () => {
+test('an entry in bitmap form takes writes of single units, and a third source', async () => {
   const volume = await SharedVolume.start();
-  volume.allowsExtents = false;
-  for (const unit of [1, 33, 65]) {
-    await volume.snapshot();
-    await volume.write(unit * UNIT);
-    expect(hasBitmapForm(volume.entry())).toBe(true);
-  }
-  const inFlight = volume.write(97 * UNIT);
-  volume.allowsExtents = true;
-  await Promise.all([inFlight, volume.write(129 * UNIT)]);
+  await volume.write(16 * UNIT, 64 * UNIT);
+  await volume.served.map.checkpoint();
+  await volume.takeOver();
+  await volume.verify();
+  expect(hasBitmapForm(volume.entry())).toBe(true);
+  await volume.write(129 * UNIT);
   expect(volume.units()).toEqual([65, 959]);
-  volume.allowsExtents = false;
   await volume.snapshot();
   await volume.write(130 * UNIT);
   expect(volume.units()).toEqual([1, 65, 958]);

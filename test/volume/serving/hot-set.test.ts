@@ -5,6 +5,7 @@ import { BLOCK, Io, nextTurn, SECTOR, share } from '../../../chaos/fixtures/serv
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Epoch, Prng } from '../../../src/base/index.ts';
 import type { StoreWaiter } from '../../../src/blocker/index.ts';
+import { ALL_BLOCKS } from '../../../src/mapper/core/block-ranges.ts';
 import { hasBlock } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { FencePacer } from '../../../src/volume/serving/fence-pacer.ts';
@@ -165,22 +166,15 @@ test.each(['handover', 'release', 'failover'] as const)('the scan continues afte
   expect([volume.fenced, volume.served.fencer?.remainingBlocks]).toEqual([blocks.slice(REGION_BLOCKS), 0]);
 });
 
-test('a log is wholly hot below feature level 4, and cools once the level rises', async () => {
+test('a log without regions is wholly hot, and has a hot set from its next owner on', async () => {
   const volume = new HotVolume(1000);
-  volume.allowsRegions = false;
-  await volume.open();
-  await volume.write([A, B, C]);
-  await volume.cool();
-  expect(await volume.failOver()).toEqual([A, B, C]);
-  expect(volume.served.map.isWhollyHot).toBe(true);
-  await volume.write([B]);
-  volume.allowsRegions = true;
-  await volume.cool(1);
-  expect(await volume.failOver()).toEqual([B]);
-  // A recovery can lower the level again.
-  volume.allowsRegions = false;
-  await volume.write([C]);
-  expect(await volume.failOver()).toEqual([C]);
+  await volume.startAsOld([A, B, C]);
+  await volume.open('failover', { find: { quiet: false } });
+  expect(volume.served.map.regions.unfenced).toEqual(ALL_BLOCKS);
+  await volume.scan();
+  expect(volume.fenced).toContain(B);
+  await volume.write([A]);
+  expect(await volume.failOver()).toEqual([A]);
 });
 
 test.each([{ lost: { epoch: 1 as Epoch } }, { from: 0 as Epoch }])(

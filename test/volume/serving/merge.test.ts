@@ -13,7 +13,6 @@ import {
   type VolumeId,
 } from '../../../src/base/index.ts';
 import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/index.ts';
-import { toBitmapForm } from '../../../src/mapper/core/entry-codec.ts';
 import { OpenMap, PARTIAL, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
@@ -44,7 +43,6 @@ class Clone {
   readonly store = openMemoryStore();
   readonly log: string[] = [];
   private waits: (() => void)[] = [];
-  allowsExtents = false;
   map!: OpenMap;
   served!: ServedVolume;
 
@@ -81,7 +79,6 @@ class Clone {
       owned: { map: this.map, epoch, lease },
       sizeBytes: BLOCKS * BLOCK,
       blockSizeBytes: BLOCK,
-      allowsExtents: () => this.allowsExtents,
       mergePolicy: {
         rateLimiter: { take: turn, pause: turn },
         select: async (candidates) => candidates,
@@ -217,7 +214,6 @@ test('a replica keeps a damaged source, and merges nothing in a full store', asy
 
 test('a replica keeps a source that has lost only holes', async () => {
   const clone = await Clone.make();
-  clone.allowsExtents = true;
   await clone.zero(0, BLOCK);
   await clone.write(40 * SUB, 24 * SUB, 1);
   await clone.cut(4);
@@ -337,7 +333,7 @@ test('a failed write to a partial block that is shared again changes nothing, an
   await expect(clone.write(9 * SUB, 512, 3)).rejects.toMatchObject({ code: 'no-space' });
   expect(await clone.differs(0)).toEqual([0, 5]);
   await clone.write(7 * SUB - 256, 512, 3);
-  expect(toBitmapForm(clone.map.pages.entryOf(0)!)).toMatchObject({ generation: 9, base: 1, presenceLow: 0b1110_0001 });
+  expect(clone.map.pages.entryOf(0)!.sources.map(({ generation }) => generation)).toEqual([9, 3, 1]);
   while (await clone.turns(1));
   expect(await clone.differs(0)).toEqual([0, 5, 6, 7]);
 });

@@ -36,8 +36,6 @@ export interface DataProcessOptions {
 
 export class DataProcess {
   readonly services: DataServices;
-  /** The feature level that this process has applied. */
-  readonly level: () => number;
   /** The directory through which clients attach. */
   readonly devices: CurrentNames;
   /** The control process's end. */
@@ -64,7 +62,6 @@ export class DataProcess {
       links: () => registry.nodes().flatMap(({ name }) => (name === config.name ? [] : [this.linkTo(name)])),
     });
     const { volumes, lease } = this.services;
-    this.level = () => notices.level;
     this.devices = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
     const peers = {
       setLevel: () => undefined,

@@ -3,9 +3,9 @@ import { ClientExports, type Departure } from '../../../../src/gateway/nbd/clien
 import type { DataProcess } from './data-process.ts';
 
 /** With `certificate`, the client uses TLS. */
-export async function attachGuest({ devices, services, level }: DataProcess, name: string, certificate?: string) {
+export async function attachGuest({ devices, services }: DataProcess, name: string, certificate?: string) {
   const { volumes, writers } = services;
-  const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), level, writers };
+  const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), writers };
   const exports = new ClientExports(devices, registry, certificate, { isLocal: certificate === undefined, pid: null });
   const device = await exports.attach(name);
   return {

@@ -197,7 +197,7 @@ export const SEAL_HISTORIES: readonly History[] = [
   ),
   stoppedBy('a rename seals the log', doesNotSeal('rename', 'a rename'), (access) => renameVolume(access, 'v', 'w')),
   stoppedBy('a shrink seals the log', SEAL_BUGS.shrinkDoesNotSeal, (_, script) =>
-    script.node('c').volumes.resize(script.volume.id, { sizeBytes: BLOCK_BYTES, shrink: true }),
+    script.node('c').volumes.resize(script.volume.id, { sizeBytes: BLOCK_BYTES, shrink: true, force: true }),
   ),
   stoppedBy('a removal seals the log', doesNotSeal('remove', 'a removal'), (access, { volume }) =>
     removeRecord(access, volume),

@@ -147,10 +147,7 @@ export class DataProcess {
         healings?.skipTo(table.cacheStamp ?? null);
         notices.table(table);
       },
-      registry: (notice) => {
-        if ('level' in notice) healings?.evict();
-        notices.registry(notice);
-      },
+      registry: (notice) => notices.registry(notice),
       cacheStamp: ({ stamp }) => healings?.setStamp(stamp),
       lease: (notice) => notices.lease(notice),
       liveness: (notice) => notices.liveness(notice),

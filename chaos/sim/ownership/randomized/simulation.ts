@@ -65,10 +65,7 @@ export class OwnershipSimulation extends SimCluster {
   readonly account: Account;
   readonly snapshots: Snapshots;
   readonly reverts: Reverts;
-  readonly agingWatch = new AgingWatch(
-    () => true,
-    (violation) => this.fail(violation),
-  );
+  readonly agingWatch = new AgingWatch();
   readonly cacheWatch = new CacheWatch();
   guestsStopped = false;
   /** True while the volume is read back after a power failure or revert. No guest is attached. */

@@ -249,6 +249,7 @@ function cancelFence(parts: LogParts, directory: string, ownClaims: string, name
     adoptDisplaced(parts.files, path, `${ownClaims}/${name}`);
     return;
   }
+  // Below feature level 5, a fence on NFS renamed its copy over the object, and may have been left half done.
   const object = parts.isShared ? fencedPathOf(parts.directory, name) : null;
   if (object !== null) completeRename(parts.files, path, object);
   unlinkIfPresent(parts.files, path);

@@ -17,8 +17,7 @@ const URGENT: readonly LogTask[] = ['takeLogOver', 'sealLogsSync', 'recordCache'
 
 export interface LogPlace extends Omit<LogParts, 'files' | 'isDead'> {
   readonly isNfs: boolean;
-  /** Absent if the thread belongs to a running node of version 0.5.0, whose files have been upgraded. */
-  readonly pin?: Pin;
+  readonly pin: Pin;
 }
 
 export interface LogRequest {

@@ -15,7 +15,7 @@ export function fenceFile(file: ObjectFile): Promise<Copy> {
   if (parts.isShared) file.detach();
   const temporary = fenceCopyPath(logDirectory, file.generation, file.index);
   const copy = async (): Promise<Copy> => {
-    if (!parts.fencesByLink()) return replaceByCopy(parts, file.path, temporary, () => mayBeReplaced(file));
+    if (!parts.fencesByLink) return replaceByCopy(parts, file.path, temporary, () => mayBeReplaced(file));
     await replaceByLink(parts, file.path, temporary, async () => {
       await mayBeReplaced(file);
       const refusal = await file.owner.superseded();
