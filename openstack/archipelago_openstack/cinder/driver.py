@@ -25,7 +25,6 @@ from archipelago_openstack.errors import ArchipelagoError
 
 LOG = logging.getLogger(__name__)
 
-FEATURE_LEVEL = 7
 # Several services need the conditional close.
 ACTIVE_ACTIVE_LEVEL = 8
 # Spans all services, so that two records cannot both take one existing entry.
@@ -68,10 +67,9 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
     @cinder_errors()
     def check_for_setup_error(self) -> None:
         level = self._api.get("cluster")["level"]
-        needed = ACTIVE_ACTIVE_LEVEL if self.cluster_name else FEATURE_LEVEL
-        if level < needed:
-            subject = "with Cinder's option `cluster`, the driver" if self.cluster_name else "the driver"
-            message = f"{subject} needs feature level {needed}, and Archipelago is at {level}"
+        if self.cluster_name and level < ACTIVE_ACTIVE_LEVEL:
+            subject = "with Cinder's option `cluster`, the driver"
+            message = f"{subject} needs feature level {ACTIVE_ACTIVE_LEVEL}, and Archipelago is at {level}"
             raise ArchipelagoError("conflict", message, "upgrade it, and run `archipelago cluster upgrade --finish`")
         if self._api.get("whoami")["role"] == "reader":
             raise ArchipelagoError("forbidden", "the token in archipelago_token_file must have the role operator")

@@ -8,7 +8,7 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeRow, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { requireFeature, temporaryKindOf, UNFINISHED_LABEL } from '../../base/index.ts';
+import { temporaryKindOf, UNFINISHED_LABEL } from '../../base/index.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import {
@@ -67,8 +67,6 @@ function volumeMethods(
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
       checkAccessModes(volumeCapabilities);
       const { account, limits, labels, origin } = parseParameters(parameters, request.mutableParameters);
-      // Kubernetes never deletes a volume whose creation was refused.
-      if (limits !== null) requireFeature((await api('clusterStatus')).level, 'ioLimits', 'an I/O limit');
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
       const minBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
       // The content source takes precedence, so that a class with an origin can restore its volumes' snapshots.

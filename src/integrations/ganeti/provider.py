@@ -591,9 +591,6 @@ def clone_object(body):
     seconds = int(settings["unpackSeconds"])
     deadline = time.monotonic() + seconds
     job = ask_value("POST", "/v1/files/clone?ifMissing=true", body, "prefer: respond-async\r\n")
-    # A node of version 0.3 has no jobs, and responds with the volume.
-    if "state" not in job:
-        return job
     path = "/v1/jobs/" + encoded(job["id"])
     while job["state"] == "running" and time.monotonic() < deadline:
         restart_timeout()
@@ -773,13 +770,7 @@ def give_back(path, labels):
 
 
 def request_removal(path, permanent):
-    try:
-        return ask("DELETE", path + "?ifExists=true" + ("&permanent=true" if permanent else ""))
-    except Failure as failure:
-        # A node of version 0.3 refuses the parameter, and has no trash.
-        if not permanent or failure.code != "invalid-argument":
-            raise
-    return request_removal(path, permanent=False)
+    return ask("DELETE", path + "?ifExists=true" + ("&permanent=true" if permanent else ""))
 
 
 def delete(path, permanent):

@@ -43,7 +43,7 @@ const FREE_TIMEOUT_MS = 3_000;
 
 export interface MappedDevice {
   readonly id: string;
-  /** Null if the device was mapped below feature level 6. */
+  /** See `DeviceRecord`. */
   readonly clusterId: string | null;
   /** The volume's name at the time of mapping. */
   readonly name: string;

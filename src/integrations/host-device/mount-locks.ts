@@ -6,7 +6,7 @@
 
 import type { HoldView, VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, MOUNTED_LABEL, supports } from '../../base/index.ts';
+import { ArchipelagoError, MOUNTED_LABEL } from '../../base/index.ts';
 
 /** The node's previous open mode, which `releaseMountLock` restores. */
 const EARLIER = {
@@ -20,7 +20,7 @@ type Earlier = keyof typeof EARLIER;
 type LockableVolume = Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
 
 export interface MountLock {
-  /** As in `HoldView`. Undefined for a lock, and below feature level 3. */
+  /** As in `HoldView`. Undefined for a lock. */
   readonly opening: number | undefined;
   /** Whether this call opened the volume. */
   readonly isNew: boolean;
@@ -42,10 +42,8 @@ export async function takeMountLock(api: AdminRequest, volume: LockableVolume, i
   if (hold.holder === node && (hold.mode === 'locked' || hold.sticky.includes(node)))
     return { opening: hold.openings[node], isNew: false };
   const opened = await api('openVolume', { name: `id:${id}`, body: { shared: false, sticky: true } }).catch(
-    async (error: unknown) => {
+    (error: unknown) => {
       const { code, message } = ArchipelagoError.from(error, 'opening the volume');
-      // Sticky opens do not exist below feature level 3, and mounts must keep working during an upgrade.
-      if (code === 'conflict' && !supports((await api('clusterStatus')).level, 'firmLocks')) return null;
       if (code !== 'in-use') throw error;
       const hint =
         'unmap or close it on that host; ' +
@@ -56,7 +54,6 @@ export async function takeMountLock(api: AdminRequest, volume: LockableVolume, i
       });
     },
   );
-  if (opened === null) return { opening: undefined, isNew: false };
   const earlier = earlierOpen(hold, node);
   const body = { [MOUNTED_LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}` };
   await api('labelVolume', { name: `id:${id}`, body }).catch(async (error: unknown) => {

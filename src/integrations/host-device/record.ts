@@ -18,7 +18,7 @@ export interface DeviceRecord {
   /** See `AttachRequest`. */
   readonly opening: number | null;
   readonly standsInFor: string | null;
-  /** Null if the device was mapped below feature level 6. */
+  /** Null in the record of a device that was mapped before 0.6.0, or during the upgrade to it. */
   readonly clusterId: string | null;
   readonly driver: HostDeviceDriver;
   /** Path of the block device. It may be another program's by now: see identity.ts. */

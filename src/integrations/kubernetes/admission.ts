@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import type { Server } from 'node:http';
 import { join } from 'node:path';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, type Log, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { tlsServer } from '../../sockets/certificates.ts';
 import { callJson, jsonListener } from '../json-http.ts';
 import { type KubernetesApi, readCredentials } from './api.ts';
@@ -34,12 +34,8 @@ export interface AdmissionOptions {
 
 export async function serveAdmission(options: AdmissionOptions): Promise<Server> {
   const { address, port, directory, api, log } = options;
-  // The level never falls, and the status costs a request to each node.
-  let hasLevel = false;
   const listener = jsonListener(async ({ headers, socket }) => {
     const host = await authenticate(options, headers.authorization, socket.remoteAddress);
-    if (!hasLevel) requireFeature((await api('clusterStatus')).level, 'forgottenNodes', 'joining from Kubernetes');
-    hasLevel = true;
     const { id, token } = await api('invite', { body: { expiresMs: INVITATION_MS } });
     log.info({ host, invitation: id }, 'invited a host');
     return token;

@@ -5,7 +5,7 @@
 
 import { currentContext, type LocateContext } from '../../api/client/locate.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../api/host/doctor.ts';
-import { ArchipelagoError, type Clock, FEATURES, installation, serviceNodes, supports } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
 import { checkCipher } from './cipher-check.ts';
 import { checkDevices } from './device-checks.ts';
 import { AS_NODE_USER, error, remedyOf, sentence, unchecked } from './findings.ts';
@@ -16,7 +16,7 @@ import { checkModules, checkTools } from './host-checks.ts';
 import { checkHostLoss } from './host-loss-check.ts';
 import { findHostNodes, type HostNode } from './host-nodes.ts';
 import { checkKeystone } from './keystone-check.ts';
-import { checkClockSkew, checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
+import { checkFileLimits, checkLogDisk, checkVoterFileLimit } from './measurement-checks.ts';
 import { checkNbdPort } from './nbd-checks.ts';
 import { type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
 import { checkOpenStack } from './openstack-checks.ts';
@@ -203,9 +203,7 @@ async function checkCluster(
     ...versions,
     ...presentHealth({ ...view, health }, await reported, remedies),
     ...checkHostLoss(view.nodes, members, local, remedies),
-    ...checkMeasurements(best, remedies).filter(
-      ({ check }) => check !== 'clock' || !health.findings.some(({ code }) => code === 'clock-skew'),
-    ),
+    ...checkMeasurements(best, remedies),
     ...gc,
   ];
 }
@@ -217,18 +215,14 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
     ...checkVoterFileLimit(node, measurementOf(node.name), view.nodes.length, remedies),
     ...checkFileLimits(node, measurementOf(node.name), remedies),
   ]);
-  const upgrade = `Upgrade all nodes, and run ${remedies.command('cluster upgrade --finish')}.`;
   if (diagnostics instanceof ArchipelagoError) {
     const subject = 'Clocks, log disks and the suspension of garbage collection';
     return [...limits, unchecked('node', subject, sentence(diagnostics.message), 'Run this command again.')];
   }
   const missing = view.nodes.filter(({ name, up }) => up && measurementOf(name) === undefined).map(({ name }) => name);
-  const [reason, remedy] = !supports(view.level, 'diagnostics')
-    ? [`Nodes exchange these measurements from feature level ${FEATURES.diagnostics} on.`, upgrade]
-    : ['There was no response in time.', 'Run this command again.'];
+  const [reason, remedy] = ['There was no response in time.', 'Run this command again.'];
   return [
     ...limits,
-    ...checkClockSkew(measured),
     ...measured.flatMap(checkLogDisk),
     ...(missing.length === 0
       ? []

@@ -82,7 +82,7 @@ async function* examineHost(clock: Clock, paths: typeof GANETI_PATHS): AsyncGene
   }
   const diagnostics = await request('diagnostics').catch((cause) => ArchipelagoError.from(cause, 'the request failed'));
   if (diagnostics instanceof ArchipelagoError) {
-    const remedy = 'Run this command again, after an upgrade of the node if it is older.';
+    const remedy = 'Run this command again.';
     yield note('ganeti', 'The common NBD socket was not checked.', sentence(diagnostics.message), remedy);
   } else if (diagnostics.configFile && pathExists(diagnostics.configFile)) {
     yield* checkAlias(new NbdAlias(loadConfig(diagnostics.configFile)), diagnostics.configFile);

@@ -155,7 +155,7 @@ const STORE_OUTAGES: readonly string[] = ['store-unresponsive', 'store-failing',
 
 function repeatsStoreOutage({ code, affected, count }: HealthFinding, nodes: readonly string[]): boolean {
   if (nodes.length === 0 || !STORE_OUTAGES.includes(code)) return false;
-  // The list may be truncated, and is empty for a node before 0.5.0.
+  // The list may be truncated.
   return affected.length < count || affected.some(({ name }) => nodes.includes(name));
 }
 

@@ -1,10 +1,8 @@
-/** Checks of the running nodes' measurements: clock skew, Raft log latency and open file limits. */
+/** Checks of the running nodes' measurements: Raft log latency and open file limits. */
 import type { ClusterView } from '../../api/admin.ts';
 import type { NodeDiagnostics } from '../../api/diagnostics.ts';
-import { checkClocks } from '../../api/health/rules/clock.ts';
 import type { Finding } from '../../api/host/doctor.ts';
-import { maxNbdClients } from '../../daemon/open-files.ts';
-import { error, note, splitMessage, warning } from './findings.ts';
+import { error, note, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
 const SLOW_MEDIAN_MS = 100;
@@ -14,13 +12,6 @@ const MIN_STALLS = 3;
 const MIN_OPEN_FILES = 4096;
 /** The descriptors of a control process for its Raft log, admin clients and pending handshakes. */
 const CONTROL_FILES = 256;
-
-/** For a node of version 0.5.0, whose health assessment lacks the clocks. */
-export function checkClockSkew(clocks: readonly NodeDiagnostics[]): Finding[] {
-  return checkClocks({ clocks }).flatMap((problem) =>
-    problem === false ? [] : warning('clock', ...splitMessage(problem.message), problem.hint),
-  );
-}
 
 export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
   if (logSyncsMs.length === 0) {
@@ -48,10 +39,6 @@ export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
   ];
 }
 
-/**
- * `measured` is missing for a node of an older version. Its client limit then reveals the file limit that its data
- * process started with.
- */
 export function checkFileLimits(
   { name, clients }: ClusterView['nodes'][number],
   measured: NodeDiagnostics | undefined,
@@ -61,12 +48,8 @@ export function checkFileLimits(
   // The health assessment reports a limit that is reached.
   if (clients !== undefined && clients.attached >= clients.limit) return [];
   const low = measured?.openFileLimits.filter(({ limit }) => limit < MIN_OPEN_FILES) ?? [];
-  const isClientLimitLow = clients !== undefined && clients.limit < maxNbdClients(MIN_OPEN_FILES);
-  if (low.length === 0 && !isClientLimitLow) return [];
-  const limits =
-    low.length > 0
-      ? low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ')
-      : `enough for ${clients?.limit} NBD clients`;
+  if (low.length === 0) return [];
+  const limits = low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ');
   const reason =
     'Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. ' +
     `It should have at least ${MIN_OPEN_FILES}.`;

@@ -12,8 +12,6 @@ import type { Remedies } from './remedies.ts';
 import { checkSockets } from './socket-checks.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
-/** Before 0.5.0, the status shows a node as down if it responds a second late, as it may on a loaded host. */
-const STATUS_ATTEMPTS = 3;
 
 export interface Contact {
   readonly request: AdminRequest;
@@ -32,9 +30,7 @@ export async function contactNode(node: HostNode, clock: Clock): Promise<Contact
   const failure = (cause: unknown) => ArchipelagoError.from(cause, `a request to ${node.socket}`);
   const configured = configOf(node)?.name ?? null;
   try {
-    let view = await request('clusterStatus');
-    for (let attempt = 1; attempt < STATUS_ATTEMPTS && !view.health && view.nodes.some(({ up }) => !up); attempt++)
-      view = await request('clusterStatus');
+    const view = await request('clusterStatus');
     const diagnostics = await request('diagnostics').catch(failure);
     const name = configured ?? (await request('identity')).name;
     const located =

@@ -6,15 +6,7 @@ import { AdminClient } from '../../api/client/client.ts';
 import { remoteEndpoint } from '../../api/client/remote.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import { hasRole } from '../../api/roles.ts';
-import {
-  ArchipelagoError,
-  type Clock,
-  FEATURES,
-  type Feature,
-  isSystemError,
-  pathExists,
-  supports,
-} from '../../base/index.ts';
+import { ArchipelagoError, type Clock, FEATURES, isSystemError, pathExists, supports } from '../../base/index.ts';
 import { NBD_ALIAS } from '../../daemon/nbd-alias.ts';
 import { isTrue, parseIni, parseList } from '../../integrations/openstack/ini.ts';
 import {
@@ -118,8 +110,10 @@ async function checkBackend(cinder: Sections, name: string, host: Host, clock: C
   if (!addresses.every(isSocketPath))
     findings.push(...checkSecret('cinder', subject, options, 'archipelago_token_file'));
   if (!addresses.every(isSocketPath) && !exists(options['archipelago_token_file'])) return findings;
-  const feature = cinder['DEFAULT']?.['cluster'] ? 'conditionalClose' : 'cloneOptions';
-  const results = await Promise.all(addresses.map((address) => checkApi(subject, address, options, feature, clock)));
+  const isActiveActive = Boolean(cinder['DEFAULT']?.['cluster']);
+  const results = await Promise.all(
+    addresses.map((address) => checkApi(subject, address, options, isActiveActive, clock)),
+  );
   // The nodes agree on the token and the level.
   return [...findings, ...new Map(results.flat().map((each) => [each.finding, each])).values()];
 }
@@ -129,7 +123,7 @@ async function checkApi(
   subject: string,
   address: string,
   options: Options,
-  feature: Feature,
+  isActiveActive: boolean,
   clock: Clock,
 ): Promise<Finding[]> {
   const findings: Finding[] = [];
@@ -151,8 +145,8 @@ async function checkApi(
     const publishes = isTrue(options['archipelago_image_locations']);
     const flags = bucket ? ` --bucket ${bucket}${publishes ? ' --publish' : ''}` : '';
     const create = `Replace it: \`archipelago token create NAME --role operator${flags}\`.`;
-    if (!supports(level, feature)) {
-      const finding = `${subject} needs feature level ${FEATURES[feature]}, but the cluster is at ${level}.`;
+    if (isActiveActive && !supports(level, 'conditionalClose')) {
+      const finding = `${subject} needs feature level ${FEATURES.conditionalClose}, but the cluster is at ${level}.`;
       findings.push(
         error(CHECK, finding, NO_VOLUMES, 'Upgrade all nodes, and run `archipelago cluster upgrade --finish`.'),
       );

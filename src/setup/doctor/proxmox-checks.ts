@@ -1,20 +1,17 @@
 /** Checks of a Proxmox VE host. Proxmox's own programs decide whether the plugin loads and a storage is active. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { globSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { AdminClient } from '../../api/client/client.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import {
   ArchipelagoError,
   type Clock,
-  FEATURES,
   HOST_DIRECTORY,
   isSystemError,
   pathExists,
   serviceNodes,
   shortList,
-  supports,
   UNIT_DIRECTORY,
   withTimeout,
 } from '../../base/index.ts';
@@ -30,7 +27,6 @@ import {
 } from './proxmox-config.ts';
 
 const CHECK = 'proxmox';
-const RESPONSE_TIMEOUT_MS = 10_000;
 /** `pvesm status` queries the storages of all types, one after the other. */
 const PROGRAM_TIMEOUT_MS = 30_000;
 const MAX_OUTPUT_LENGTH = 1_000_000;
@@ -127,13 +123,10 @@ async function checkStorages(host: Host, isLoaded: boolean): Promise<Finding[]> 
 }
 
 async function checkStatus(host: Host, storages: readonly Storage[]): Promise<Finding[]> {
-  const levels = await Promise.all(storages.map((storage) => checkLevel(host, storage)));
-  const usable = storages.filter((_, index) => levels[index]!.length === 0);
-  if (usable.length === 0) return levels.flat();
   const { status, stdout, stderr } = await runProgram(host, 'usr/sbin/pvesm', 'status');
   if (status !== 0) throw new ArchipelagoError('io-error', `\`pvesm status\` failed: ${oneLine(stderr)}`);
   const active = Array.from(stdout.matchAll(/^(\S+) +archipelago +active /gm), ([, id]) => id);
-  const inactive = usable
+  return storages
     .filter(({ id }) => !active.includes(id))
     .map(({ id }) => {
       // The warnings of all storages are mixed.
@@ -145,28 +138,6 @@ async function checkStatus(host: Host, storages: readonly Storage[]): Promise<Fi
         'Remove that cause, and check with `pvesm status`.',
       );
     });
-  return [...levels.flat(), ...inactive];
-}
-
-async function checkLevel({ root, clock }: Host, { id, sockets }: Storage): Promise<Finding[]> {
-  const views = await Promise.all(
-    globSync(join(root, sockets)).map((socket) => {
-      const { request } = new AdminClient(socket, clock, { timeoutMs: RESPONSE_TIMEOUT_MS });
-      // A node that does not respond makes the storage inactive, which is reported.
-      return request('clusterStatus').catch(() => null);
-    }),
-  );
-  // Without a quorum, the level may be outdated.
-  const view = views.find((each) => each?.quorum);
-  if (!view || supports(view.level, 'guestExports')) return [];
-  return [
-    error(
-      CHECK,
-      `The Proxmox VE storage ${id} needs feature level ${FEATURES.guestExports}, but the cluster is at ${view.level}.`,
-      'Guests cannot use it.',
-      'Upgrade all nodes, and run `archipelago cluster upgrade --finish`.',
-    ),
-  ];
 }
 
 async function checkOrder(host: Host): Promise<Finding[]> {

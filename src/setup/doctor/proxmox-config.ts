@@ -2,7 +2,6 @@
 import { setFlagsFromString } from 'node:v8';
 import { ArchipelagoError } from '../../base/index.ts';
 
-const DEFAULT_SOCKETS = '/srv/archipelago-data/*/admin.sock';
 /** From this machine version on, Proxmox passes the plugin's options to QEMU, and with them `reconnect-delay`. */
 export const RECONNECTING_MACHINE = 10;
 
@@ -11,8 +10,6 @@ export interface Storage {
   /** False if the storage is disabled, or limited to other hosts. */
   readonly isEnabled: boolean;
   readonly usesDevices: boolean;
-  /** A glob pattern. */
-  readonly sockets: string;
 }
 
 export interface Guest {
@@ -35,7 +32,6 @@ export function parseStorages(text: string, hostName: string): Storage[] {
       id: id!,
       isEnabled: isForHost && !isOn('disable', '0'),
       usesDevices: isOn('archipelago-devices', '1'),
-      sockets: options.get('archipelago-socket') ?? DEFAULT_SOCKETS,
     };
   });
 }

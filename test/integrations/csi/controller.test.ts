@@ -2,19 +2,6 @@ import { expect, it } from 'vitest';
 import { cloneVolume } from '../../../src/integrations/csi/cloning.ts';
 import { controllerService } from '../../../src/integrations/csi/controller.ts';
 
-it.each(['parameters', 'mutableParameters'])('creates no volume if the feature level refuses its %s', async (field) => {
-  const operations: string[] = [];
-  const api = async (operation: string) => {
-    operations.push(operation);
-    return { level: 3 };
-  };
-  const volumeCapabilities = [{ block: {}, accessMode: { mode: 1 } }];
-  const request = { name: 'gold', volumeCapabilities, parameters: {}, mutableParameters: {}, [field]: { iops: '500' } };
-  const controller = controllerService(api as never, null as never, null as never);
-  await expect(controller.CreateVolume(request as never)).rejects.toThrow('needs feature level 4');
-  expect(operations).toEqual(['clusterStatus']);
-});
-
 it('keeps the snapshot that identifies the source of a clone until the clone has its label', async () => {
   const operations: string[] = [];
   const api = async (operation: string) => {

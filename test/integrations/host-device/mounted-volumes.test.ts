@@ -29,13 +29,9 @@ it("keeps the exclusive open of an unrecorded mount while its node's clients are
   expect(api).toHaveBeenCalledWith('closeVolume', expect.anything());
 });
 
-it('mounts without the exclusive open only below its feature level, whatever the words of the refusal', async () => {
+it('does not mount without the exclusive open', async () => {
   const refusal = new ArchipelagoError('conflict', 'refused');
-  const lockAt = (level: number) => {
-    const api = async (operation: string) =>
-      operation === 'openVolume' ? Promise.reject(refusal) : { name: 'n1', level };
-    return takeMountLock(api as unknown as AdminRequest, { id: '7', hold: {} } as never, false);
-  };
-  expect(await lockAt(2)).toMatchObject({ isNew: false });
-  await expect(lockAt(3)).rejects.toBe(refusal);
+  const api = async (operation: string) => (operation === 'openVolume' ? Promise.reject(refusal) : { name: 'n1' });
+  const locking = takeMountLock(api as unknown as AdminRequest, { id: '7', hold: {} } as never, false);
+  await expect(locking).rejects.toBe(refusal);
 });

@@ -7,13 +7,12 @@ import { requestInvitation, serveAdmission } from '../../../src/integrations/kub
 import { createCertificate } from '../../sockets/certificate.ts';
 import { ACCOUNT, FakeKubernetes } from './fake-api.ts';
 
-async function start(level = 7) {
+async function start() {
   const fake = await FakeKubernetes.start();
   fake.addNode('voter', '127.0.0.1');
   fake.addNode('worker', '127.0.0.2');
   const invitations: unknown[] = [];
-  const api = async (operation: string, input: unknown) =>
-    operation === 'invite' ? { token: `invitation ${invitations.push(input)}` } : { level };
+  const api = async (_operation: string, input: unknown) => ({ token: `invitation ${invitations.push(input)}` });
   const server = await serveAdmission({
     address: '127.0.0.1',
     port: 0,
@@ -66,9 +65,4 @@ it('sends its token to no server with another certificate', async () => {
   const directory = fake.mountToken('worker');
   writeFileSync(join(directory, 'ca.crt'), createCertificate(['archipelago-admission']).cert);
   await expect(request(directory)).rejects.toThrow(/the controller at 127.0.0.1 failed: .*certificate/);
-});
-
-it('invites no host while the cluster would remember each one for ever', async () => {
-  const { fake, request } = await start(6);
-  await expect(request(fake.mountToken('worker'))).rejects.toThrow('needs feature level 7');
 });

@@ -27,7 +27,7 @@ it.each([
   expect(findings.map(({ severity, finding }) => `${severity} ${finding}`).join()).toMatch(expected);
 });
 
-it('does not warn if an older node reports no addresses', () => {
+it('does not warn without the addresses of the nodes', () => {
   expect(checkHostLoss(nodesOn('a a?'), undefined, ['n1'], remedies)).toMatchObject([{ severity: 'note' }]);
   expect(checkHostLoss(nodesOn('a b c'), undefined, ['n1'], remedies)).toEqual([]);
 });

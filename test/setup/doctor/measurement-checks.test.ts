@@ -1,24 +1,12 @@
 import { expect, it } from 'vitest';
 import { clusterOf } from '../../../chaos/fixtures/health-facts.ts';
 import type { NodeDiagnostics } from '../../../src/api/diagnostics.ts';
-import {
-  checkClockSkew,
-  checkFileLimits,
-  checkLogDisk,
-  checkVoterFileLimit,
-} from '../../../src/setup/doctor/measurement-checks.ts';
+import { checkFileLimits, checkLogDisk, checkVoterFileLimit } from '../../../src/setup/doctor/measurement-checks.ts';
 import { remediesFor } from '../../../src/setup/doctor/remedies.ts';
 
 function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnostics {
   return { name, clockOffsetMs: 0, roundTripMs: 0, logSyncsMs: [], openFileLimits: [], gcIntervalMs: 1, ...fields };
 }
-
-it('does not mistake a slow response for clock skew', () => {
-  const skew = (roundTripMs: number) =>
-    checkClockSkew([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
-  expect(skew(2800)).toEqual([]);
-  expect(skew(2)).toMatchObject([{ finding: 'Clock skew: node n3 is 1 s ahead.' }]);
-});
 
 it.each([
   [[], ['note']],
@@ -33,7 +21,7 @@ it('leaves a client limit that is reached to the health assessment', () => {
   const check = (attached: number) =>
     checkFileLimits(
       clusterOf([{ clients: { attached, limit: 9 } }]).nodes[0]!,
-      undefined,
+      node('n1', { openFileLimits: [{ process: 'data', limit: 1024 }] }),
       remediesFor('deb', null, []),
     );
   expect(check(8)).toMatchObject([{ severity: 'warning' }]);

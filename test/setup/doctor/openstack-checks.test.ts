@@ -139,7 +139,6 @@ it.each<[RegExp, () => unknown]>([
   [/^warning: .* lacks --publish/, override('cinder', '[archipelago]\narchipelago_image_locations = true')],
   [/^error: .* has no object gateway/, respond({ urls: { gateway: null } })],
   [/^warning: .* show_multiple_locations/, override('glance', '[DEFAULT]\nshow_multiple_locations = True')],
-  [/^error: .* needs feature level 7/, respond({ level: 6 })],
   [/^error: .* needs feature level 8/, override('cinder', '[DEFAULT]\ncluster = controllers')],
   [
     /^error: .* overrides compute_driver/,

@@ -1,7 +1,4 @@
-/** The checks of a Proxmox VE host, in a temporary root with scripts for its programs and a mock of the admin API. */
-import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, it, vi } from 'vitest';
@@ -21,7 +18,6 @@ const WITHOUT_DEVICES = 'archipelago: tank\n\tarchipelago-devices 0\n';
 const DISK = 'scsi0: tank:vm-100-disk-0,size=8G';
 
 let root: string;
-let view: object;
 
 function write(path: string, text = ''): void {
   mkdirSync(dirname(join(root, path)), { recursive: true });
@@ -39,9 +35,8 @@ const found = (severity: string, finding: string, reason = '', remedy = '') => (
   remedy: expect.stringContaining(remedy),
 });
 
-beforeEach(async () => {
+beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'pve-'));
-  view = { level: 7, quorum: true };
   for (const file of [`${LIBRARY}/Storage.pm`, `${LIBRARY}/QemuServer/Blockdev.pm`, PACKAGED, `${NODE}/node.toml`])
     write(file);
   mkdirSync(dirname(join(root, PLUGIN)), { recursive: true });
@@ -52,14 +47,7 @@ beforeEach(async () => {
   program('bin/perl', '');
   program('bin/systemctl', 'echo pve-ha-lrm.service shutdown.target pve-guests.service');
   program('sbin/pvesm', "echo 'tank   archipelago     active   100   1   99   1.00%'");
-  const api = createServer((_, response) => {
-    response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(view));
-  }).listen(join(root, NODE, 'admin.sock'));
-  await once(api, 'listening');
-  return () => {
-    api.close();
-    rmSync(root, { recursive: true });
-  };
+  return () => rmSync(root, { recursive: true });
 });
 
 it('finds nothing on a working host, or without Proxmox', async () => {
@@ -108,17 +96,6 @@ it.each(['disable', 'disable 1', 'nodes pve10,pve2'])('ignores a storage with `%
   write(STORAGES, `archipelago: tank\n\tcontent images\n\t${option}\n`);
   program('sbin/pvesm', 'exit 1');
   expect(await check()).toEqual([]);
-});
-
-it('reports a low feature level instead of the inactive storage, but only with a quorum', async () => {
-  program('sbin/pvesm', '');
-  view = { level: 6, quorum: true };
-  expect(await check()).toEqual([found('error', 'needs feature level 7', '', 'cluster upgrade --finish')]);
-  view = { level: 6, quorum: false };
-  expect(await check()).toEqual([found('error', 'inactive')]);
-  view = { level: 6, quorum: true };
-  write(STORAGES, 'archipelago: tank\n\tarchipelago-socket /other/*.sock\n');
-  expect(await check()).toEqual([found('error', 'inactive')]);
 });
 
 it.each([

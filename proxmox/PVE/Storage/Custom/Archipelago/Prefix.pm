@@ -20,7 +20,6 @@ our @EXPORT_OK = qw(claim_prefix release_prefix verify_prefix);
 
 our $CLUSTER_ID_FILE = '/etc/pve/archipelago-id';
 
-my $FEATURE_LEVEL = 7;
 my $MARKER = 'owner';
 my $MARKER_BYTES = 512;
 # The lookup is the first request of each call, so this is how soon a storage that is down is refused.
@@ -31,7 +30,6 @@ sub verify_prefix {
     my ($storage) = @_;
     my $marker = find_marker($storage) // refuse($storage, 'has no owner in the cluster of this node');
     refuse($storage, describe_owner($marker)) if !is_owner($storage, $marker);
-    refuse_level($storage) if !$marker->{guestExport};
     return $marker;
 }
 
@@ -42,7 +40,6 @@ sub claim_prefix {
     my $labels = { 'proxmox/owner' => $owner, 'proxmox/claimed-at' => hostname() };
     my $marker = find_marker($storage);
     if (!$marker || !is_owner($storage, $marker)) {
-        refuse_level($storage) if $storage->node->request('GET /v1/cluster')->{level} < $FEATURE_LEVEL;
         refuse($storage, describe_owner($marker)) if $marker && !$adoption;
         refuse($storage, 'has disks, but no owner') if !$adoption && $storage->disks(undef);
         refuse_clients($storage) if ($adoption // '') eq 'yes';
@@ -101,12 +98,6 @@ sub refuse {
     my ($storage, $cause) = @_;
     die "the prefix '$storage->{prefix}' of storage '$storage->{id}' $cause. Add the storage with another "
         . "--archipelago-prefix, or take over this one with `pvesm add` or `pvesm set` and --archipelago-adopt yes\n";
-}
-
-sub refuse_level {
-    my ($storage) = @_;
-    my $remedy = 'run `archipelago cluster upgrade --finish`';
-    return $storage->node->fail("the plugin needs feature level $FEATURE_LEVEL", $remedy);
 }
 
 # A guest of the previous owner would keep writing to its disk while the new owner starts that guest again.
