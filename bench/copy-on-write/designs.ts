@@ -29,5 +29,5 @@ export const DESIGNS: readonly Design[] = [
   { name: '4 KiB, 4 sources', granuleUnits: 1, maxSources: 4, fold: similar },
   { name: '4 KiB, 8 sources, fold the smallest', granuleUnits: 1, maxSources: MAX_SOURCES, fold: smallest },
   { name: '4 KiB, 8 sources, fold all but the oldest', granuleUnits: 1, maxSources: MAX_SOURCES, fold: allButOldest },
-  { name: '4 KiB, 8 sources (level 5)', granuleUnits: 1, maxSources: MAX_SOURCES, fold: similar },
+  { name: '4 KiB, 8 sources', granuleUnits: 1, maxSources: MAX_SOURCES, fold: similar },
 ];

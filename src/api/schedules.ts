@@ -12,7 +12,6 @@ export const MAX_DAMAGED_VOLUMES = 10;
 export const MAX_BUSY_GROUPS = 10;
 export const MAX_BUSY_NAMES = 4;
 const MAX_LABELS = 8;
-const olderNodeHint = 'update the node';
 
 const scheduleName = (z: Zod) =>
   z
@@ -40,7 +39,7 @@ const labels = (z: Zod) =>
     .describe('the schedule covers the volumes that have all of them');
 const count = (z: Zod, max: number, description: string) => z.int().min(1).max(max).nullish().describe(description);
 
-/** Null stands for the default. All but `keep` need feature level 5, and a node before 0.5.0 omits them. */
+/** Null stands for the default. */
 const settings = (z: Zod) => ({
   all: z.boolean().optional().describe('covers all volumes; a backup schedule also covers objects and the catalog'),
   groupBy: z
@@ -110,7 +109,7 @@ const scheduleView = (z: Zod) =>
     supersededBy: z
       .object({ clusterId: z.string(), noticedAt: timestamp(z) })
       .exactOptional()
-      .describe('only if another cluster has promoted its standby of this schedule; since 0.6.0'),
+      .describe('only if another cluster has promoted its standby of this schedule'),
     nextRunAt: timestamp(z).describe('for a paused schedule, the next run if it were resumed now'),
     repeatAt: timestamp(z).nullish().describe('when the last run is repeated for what has failed'),
     runningSince: timestamp(z).nullable(),
@@ -120,7 +119,7 @@ const scheduleView = (z: Zod) =>
     unfinishedSweep: z
       .object({ startedAt: timestamp(z), errors: z.array(errorBody(z)) })
       .exactOptional()
-      .describe('a verification and prune that has outlasted its run, until one succeeds; since 0.7.0'),
+      .describe('a verification and prune that has outlasted its run, until one succeeds'),
     lastRun: z
       .object({
         id: z.string().optional().describe('only for backups: as in `backup runs` and `standby promote --run`'),
@@ -133,11 +132,11 @@ const scheduleView = (z: Zod) =>
         failures: z
           .array(z.object({ volume: z.string().nullable(), error: errorBody(z) }))
           .describe('the first 10 errors; `volume` is null for an error of the whole run'),
-        busy: busyGroups(z).optional().describe('the groups that an automatic run has omitted as slow; since 0.7.0'),
+        busy: busyGroups(z).optional().describe('the groups that an automatic run has omitted as slow'),
         noncurrentVersions: z
           .enum(['kept', 'unknown'])
           .optional()
-          .describe('only for a versioned bucket in which pruning frees no space, or may not; since 0.7.0'),
+          .describe('only for a versioned bucket in which pruning frees no space, or may not'),
         verification: z
           .object({
             cursor: z.number().describe('the position in the current pass over all chunks, from 0 to 1'),
@@ -162,7 +161,7 @@ const forecast = (z: Zod) =>
 export type ScheduleDetails = Infer<typeof scheduleDetails>;
 const scheduleDetails = (z: Zod) =>
   scheduleView(z).extend({
-    forecast: forecast(z).optional().describe('since 0.5.0'),
+    forecast: forecast(z),
     warnings: z.array(z.string()).optional().describe('about split groups, or a new target'),
   });
 
@@ -178,7 +177,6 @@ export const scheduleOperations = {
     summary: 'List the schedules, with their last and next runs',
     role: 'reader',
     response: (z) => z.array(scheduleView(z)),
-    olderNodeHint,
   },
   createSchedule: {
     route: 'POST /v1/schedules',
@@ -227,7 +225,7 @@ export const scheduleOperations = {
     summary: 'Resume a paused schedule',
     role: 'operator',
     params: nameOnly,
-    query: (z) => z.strictObject({ force: queryFlag(z, 'also a superseded one; since 0.6.0') }),
+    query: (z) => z.strictObject({ force: queryFlag(z, 'also a superseded one') }),
     response: scheduleDetails,
   },
   runSchedule: {
@@ -235,7 +233,7 @@ export const scheduleOperations = {
     summary: 'Start a run now, without waiting for it to finish',
     role: 'operator',
     params: nameOnly,
-    query: (z) => z.strictObject({ failed: queryFlag(z, 'only repeat what has failed in the last run; since 0.5.0') }),
+    query: (z) => z.strictObject({ failed: queryFlag(z, 'only repeat what has failed in the last run') }),
     response: scheduleView,
   },
   reportBackupDamage: {
@@ -249,7 +247,6 @@ export const scheduleOperations = {
     route: 'POST /v1/diagnostics/backup-targets',
     summary: 'Check that this node can use the targets of the active schedules and of the standby',
     response: (z) => z.array(z.object({ location: z.string(), error: errorBody(z).nullable() })),
-    olderNodeHint: 'restart the node with version 0.6.0 or later',
   },
   removeSchedule: {
     route: 'DELETE /v1/schedules/:name',

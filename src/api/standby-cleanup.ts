@@ -38,6 +38,5 @@ export const standbyCleanupOperations = {
         discard: z.array(volumeName(z)).max(10_000).default([]).describe('remove these although they were written'),
       }),
     response: cleanup,
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
 } as const satisfies Operations;

@@ -8,8 +8,6 @@ import type { Infer, Operations, Zod } from './operation.ts';
 import { targetKey } from './schedules.ts';
 import { replacementFields } from './volumes/replacements.ts';
 
-const olderNodeHint = 'upgrade it, or select another node with --node NAME';
-
 /** One command clones them. */
 export const MAX_DRILL_VOLUMES = 2000;
 
@@ -59,7 +57,7 @@ const standbySummary = (z: Zod) =>
         othersCurrent: z.boolean().describe('there are such groups, and they do not lag'),
       })
       .optional()
-      .describe('absent if no group is behind, after the promotion, and below feature level 7'),
+      .describe('absent if no group is behind, and after the promotion'),
     promotion: z
       .object({
         promotedAt: timestamp(z),
@@ -105,7 +103,6 @@ export const standbyOperations = {
     summary: 'Show what this cluster follows, its lag and its volumes',
     role: 'reader',
     response: standbyView,
-    olderNodeHint,
   },
   followStandby: {
     route: 'POST /v1/standby',

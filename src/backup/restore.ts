@@ -105,18 +105,13 @@ async function requireSameTenant(header: Header, name: string, { client, signal 
 const dataBytesOf = (members: readonly GroupMember[]) => members.reduce((sum, { header }) => sum + header.dataBytes, 0);
 
 async function fillAndPublish(members: readonly OpenGroupMember[], options: RestoreOptions, context: ClusterContext) {
-  const canPublish = members.every(({ hidden }) => hidden.id !== undefined);
-  if (!canPublish && (options.withSettings || options.withAccess))
-    throw new ArchipelagoError('conflict', 'restoring settings or grants needs feature level 5', {
-      hint: 'restore without them, or run `archipelago cluster upgrade --finish` when all nodes have the new version',
-    });
   for (const member of members) {
     const manifest = await requireManifest(context.target, member.header.id);
     if (manifest.salvaged) member.warnings.push(manifest.salvaged.warning);
     member.lostRanges = (await member.hidden.fill(manifest, options.acceptLoss === true)).lostRanges;
   }
   for (const { hidden } of members) await hidden.complete();
-  const views = await (canPublish ? publish : finishImports)(members, context);
+  const views = await publish(members, context);
   const results = members.map(async ({ header, lostRanges, omitted, warnings }, place): Promise<RestoredVolume> => {
     const view = views[place]!;
     warnings.push(...(await checkCoverage(view, context)));
@@ -126,12 +121,6 @@ async function fillAndPublish(members: readonly OpenGroupMember[], options: Rest
 }
 
 function publish(open: readonly OpenGroupMember[], { client }: ClusterContext): Promise<VolumeView[]> {
-  const members = open.map((each) => ({ ...each.settings, id: each.hidden.id!, hasLoss: each.lostRanges.length > 0 }));
+  const members = open.map((each) => ({ ...each.settings, id: each.hidden.id, hasLoss: each.lostRanges.length > 0 }));
   return client.request('publishRestore', { body: { members } });
-}
-
-function finishImports(members: readonly OpenGroupMember[], { client }: ClusterContext): Promise<VolumeView[]> {
-  for (const { lostRanges, warnings } of members)
-    if (lostRanges.length > 0) warnings.push('below feature level 5, the volume has no record of the loss');
-  return Promise.all(members.map(({ settings: { name } }) => client.request('finishImport', { name })));
 }

@@ -18,10 +18,16 @@ export type Session = Output<'beginBackup'>;
 export const BLOCK_BYTES = 64 * 1024;
 const TIME = '2026-01-31T12:00:00.000Z';
 
+const SETTINGS: Session['settings'] = {
+  ...{ createdAt: TIME, accountId: null, limits: null, protected: false },
+  ...{ access: [], image: null, restoredFrom: null, ancestorIds: [] },
+};
+
 export function sessionOf(snapshot: number, fields: Partial<Session> & { size: number }): Session {
   return {
     ...{ id: randomId(), clusterId: 'c', createdAt: TIME, volume: 'disk', volumeId: '9', labels: {}, uri: '' },
-    ...{ blockSize: BLOCK_BYTES, blocks: 1, bases: [] },
+    ...{ blockSize: BLOCK_BYTES, blocks: 1, bases: [], relatives: [], usesLayers: true },
+    ...{ nextVolumeId: snapshot + 100, snapshotName: null, group: null, settings: SETTINGS },
     snapshot: { id: String(snapshot), root: `1/${snapshot}/0`, createdAt: TIME },
     ...fields,
   };
@@ -61,13 +67,15 @@ export async function startNode() {
     backupExtents: ({ query }: { query: { base?: string; start: number } }) =>
       diff(snapshots[Number(query.base)] ?? Buffer.alloc(0), snapshots.at(-1)!, query.start),
     finishBackup({ id }: { id: string }) {
-      bases = [{ backup: id, snapshot: session.snapshot }];
+      // The base has no export, so a backup reads whole chunks.
+      bases = [{ backup: id, snapshot: session.snapshot, uri: uri('base') }];
     },
     beginRestore({ body }: { body: { size: number } }) {
       exportDisk(body.size);
-      return { uri: uri('disk') };
+      return { id: '1', uri: uri('disk') };
     },
-    finishImport: () => directory.volumes.get('disk'),
+    publishRestore: () => [directory.volumes.get('disk')],
+    endRestore() {},
   };
   const calls: string[] = [];
   const lost = new AbortController();

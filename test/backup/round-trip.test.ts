@@ -68,7 +68,7 @@ it.each(['corrupt', 'cancelled'] as const)('does not publish the volume of a res
   if (code === 'corrupt') files.delete([...files.keys()].find((key) => key.startsWith('chunks/'))!);
   else routes.reportProgress = () => lost.abort(new ArchipelagoError(code, 'injected'));
   await expect(restore(id)).rejects.toMatchObject({ code });
-  expect([calls.includes('finishImport'), ...calls.slice(-2)]).toEqual([false, 'close', 'jobInfo']);
+  expect([calls.includes('publishRestore'), ...calls.slice(-2)]).toEqual([false, 'close', 'jobInfo']);
 });
 
 it('protects a backup from removal during its restore', async () => {

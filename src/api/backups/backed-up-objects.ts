@@ -60,6 +60,5 @@ export const backedUpObjectOperations = {
     query: (z) =>
       z.strictObject({ ...targetFields(z).shape, ...asOfFields(z).shape, ...objectListingRequest(z).shape }),
     response: objectListing,
-    olderNodeHint: 'update the node',
   },
 } as const satisfies Operations;

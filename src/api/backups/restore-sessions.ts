@@ -24,7 +24,7 @@ const publication = (z: Zod) =>
     .omit({ kind: true, ancestorIds: true, image: true })
     .extend({
       hasLoss: z.boolean().describe('parts of the backup were lost'),
-      snapshotAt: z.iso.datetime().optional().describe('the point in time of the backup; since 0.7.0'),
+      snapshotAt: z.iso.datetime().optional().describe('the point in time of the backup'),
     });
 
 export const restoreSessionOperations = {
@@ -34,12 +34,12 @@ export const restoreSessionOperations = {
     query: (z) =>
       z.strictObject({
         after: volumeName(z).optional().describe('the last name of the previous page'),
-        trashedAfter: recordId(z).optional().describe('list the trash instead, above this id; since 0.6.0'),
+        trashedAfter: recordId(z).optional().describe('list the trash instead, above this id'),
         copiesOf: z
           .string()
           .max(64)
           .optional()
-          .describe('list only the volumes that were restored from this cluster, with `isWritten`; since 0.7.0'),
+          .describe('list only the volumes that were restored from this cluster, with `isWritten`'),
       }),
     response: (z) => z.array(presentVolume(z)),
   },
@@ -55,12 +55,12 @@ export const restoreSessionOperations = {
         blockSize: blockSize(z),
         account: accountName(z).optional(),
         force: forceName(z),
-        staging: staging(z).optional().describe('gives it a temporary name, and allows hidden snapshots; since 0.5.0'),
+        staging: staging(z).optional().describe('gives it a temporary name, and allows hidden snapshots'),
       }),
     response: (z) =>
       z.object({
         uri: z.string().describe("the hidden volume's NBD URI on the responding node"),
-        id: z.string().optional().describe('absent below feature level 5, where it is finished like any other import'),
+        id: z.string(),
       }),
   },
   publishRestore: {

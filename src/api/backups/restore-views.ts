@@ -8,26 +8,26 @@ import { backupId } from './views.ts';
 export const restoreOptions = (z: Zod) => ({
   account: accountName(z).optional().describe('default: none'),
   force: forceName(z),
-  acceptLoss: flag(z, 'restore damaged and missing chunks as zeros; since 0.5.0'),
-  withSettings: flag(z, 'apply the labels, I/O limits and protection; since 0.5.0'),
-  withAccess: flag(z, 'apply the access grants; since 0.5.0'),
+  acceptLoss: flag(z, 'restore damaged and missing chunks as zeros'),
+  withSettings: flag(z, 'apply the labels, I/O limits and protection'),
+  withAccess: flag(z, 'apply the access grants'),
 });
 
 export type LostRange = Infer<typeof lostRanges>[number];
 const lostRanges = (z: Zod) =>
   z
     .array(z.object({ offset: z.number(), length: z.number() }))
-    .describe('the bytes that were lost and read as zeros, ascending; since 0.5.0');
+    .describe('the bytes that were lost and read as zeros, ascending');
 
 export type RestoredVolume = Infer<typeof restoredVolume>;
 export const restoredVolume = (z: Zod) =>
   volumeView(z).extend({
-    backup: backupId(z).describe('since 0.5.0'),
+    backup: backupId(z),
     lostRanges: lostRanges(z),
     omitted: z
       .array(z.enum(['account', 'labels', 'limits', 'protection', 'grants']))
-      .describe('the recorded settings that were not applied, or not all; since 0.5.0'),
-    warnings: z.array(z.string()).describe('since 0.5.0'),
+      .describe('the recorded settings that were not applied, or not all'),
+    warnings: z.array(z.string()),
   });
 
 /** A volume or snapshot in the restore of a site or an account. */

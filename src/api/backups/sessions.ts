@@ -19,16 +19,16 @@ const baseList = (z: Zod) =>
     z.object({
       backup: backupId(z),
       snapshot: snapshotIdentity(z),
-      uri: z.string().optional().describe('that of the snapshot; since 0.6.0'),
+      uri: z.string().describe('that of the snapshot'),
       content: z.string().optional().describe("for a standby's replica: the digest that its manifest must have"),
     }),
   );
 
 export const nextVolumeId = (z: Zod) =>
-  z.int().min(1).optional().describe('the id of the next volume or snapshot, which orders backups; since 0.6.0');
+  z.int().min(1).describe('the id of the next volume or snapshot, which orders backups');
 
 export const lastKnownId = (z: Zod) =>
-  z.int().min(1).optional().describe('an id that backups have used, and that new ids must exceed; since 0.6.0');
+  z.int().min(1).optional().describe('an id that backups have used, and that new ids must exceed');
 
 const idOnly = (z: Zod) => z.strictObject({ id: backupId(z) });
 
@@ -45,7 +45,7 @@ export const backupSessionOperations = {
           .string()
           .regex(/^[0-9a-f]{16}$/)
           .describe("a hash of the target's location; a volume has one base for each"),
-        part: z.literal('snapshot').optional().describe('stores a snapshot for a site backup; since 0.5.0'),
+        part: z.literal('snapshot').optional().describe('stores a snapshot for a site backup'),
         lastKnownId: lastKnownId(z),
       }),
     response: (z) =>
@@ -63,12 +63,12 @@ export const backupSessionOperations = {
         blocks: z.number().describe('the number of mapped blocks'),
         uri: z.string().describe("the snapshot's NBD URI on the responding node"),
         snapshot: snapshotIdentity(z),
-        isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data; since 0.6.0'),
-        usesLayers: z.literal(true).optional().describe('the manifest may have version 2; since 0.6.0'),
+        isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data'),
+        usesLayers: z.literal(true).describe('the manifest may have version 2'),
         bases: baseList(z).describe(
           'candidates, the best first; the client must match each snapshot to the manifest of its backup',
         ),
-        relatives: baseList(z).optional().describe('further candidates, such as the origin of a clone; since 0.5.0'),
+        relatives: baseList(z).describe('further candidates, such as the origin of a clone'),
       }),
   },
   beginBackupGroup: {
@@ -87,7 +87,7 @@ export const backupSessionOperations = {
       z.strictObject({
         base: z.string().max(20).optional().describe('the snapshot id of one of the bases'),
         start: z.coerce.number().int().min(0).default(0).describe('`next` of the previous page'),
-        precision: z.literal('units').optional().describe('1/1024 of a block instead of 1/64; since 0.6.0'),
+        precision: z.literal('units').optional().describe('1/1024 of a block instead of 1/64'),
       }),
     response: (z) =>
       z.object({

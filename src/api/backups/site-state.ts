@@ -38,24 +38,17 @@ export const siteUser = (z: Zod) =>
     keyHash: z.string().regex(/^(sha256|scrypt:\d{1,6}:[\w-]{22}):[\w-]{43}$/),
     changedAtMs: wallMs(z),
     s3SecretKey: hex(z, 40).nullable(),
-    addedByTenant: z.literal(true).optional().describe('the operator has not added this user; since 0.6.0'),
-    keys: z.array(siteKey(z)).max(MAX_SITE_BATCH).exactOptional().describe('the named keys; since 0.6.0'),
+    addedByTenant: z.literal(true).optional().describe('the operator has not added this user'),
+    keys: z.array(siteKey(z)).max(MAX_SITE_BATCH).exactOptional().describe('the named keys'),
     sso: z
       .object({
         ...personFields(z),
         linkedAtMs: wallMs(z),
-        profile: z
-          .object({ ...labelFields(z), changedAtMs: wallMs(z) })
-          .optional()
-          .describe('since 0.7.0'),
+        profile: z.object({ ...labelFields(z), changedAtMs: wallMs(z) }).optional(),
       })
-      .optional()
-      .describe('since 0.6.0'),
-    suspension: z
-      .object({ isActive: z.boolean(), changedAtMs: wallMs(z) })
-      .optional()
-      .describe('since 0.6.0'),
-    hiddenShares: z.array(hex(z, 16)).max(PEOPLE_LIMITS.hiddenShares).readonly().optional().describe('since 0.7.0'),
+      .optional(),
+    suspension: z.object({ isActive: z.boolean(), changedAtMs: wallMs(z) }).optional(),
+    hiddenShares: z.array(hex(z, 16)).max(PEOPLE_LIMITS.hiddenShares).readonly().optional(),
   });
 
 export const siteToken = (z: Zod) =>
@@ -70,9 +63,8 @@ export const siteToken = (z: Zod) =>
       .array(z.object({ account: accountName(z), accountId: z.string().max(64), bucket: z.string().max(256) }))
       .max(MAX_TOKEN_BUCKETS)
       .readonly()
-      .optional()
-      .describe('since 0.7.0'),
-    mayPublish: z.literal(true).optional().describe('since 0.7.0'),
+      .optional(),
+    mayPublish: z.literal(true).optional(),
   });
 
 /** A restore passes schedules and policies on unchecked, and `JSON.stringify` overflows the stack on deep nesting. */
@@ -92,7 +84,7 @@ export const siteState = (z: Zod) =>
     clusterId: z.string().max(255),
     at: z.iso.datetime(),
     nextVolumeId: nextVolumeId(z),
-    level: z.int().optional().describe('the feature level; since 0.6.0'),
+    level: z.int().describe('the feature level'),
     accounts: z.array(siteAccount(z)),
     schedules: z.array(siteSchedule(z)).max(MAX_SITE_BATCH),
     trashRetentionMs: z.int().min(0),
@@ -101,10 +93,7 @@ export const siteState = (z: Zod) =>
     secrets: z
       .object({
         users: z.array(siteUser(z)),
-        blockedUsers: z
-          .array(siteUser(z))
-          .exactOptional()
-          .describe('those that a suspension blocks; a separate list, so that version 0.5.0 does not restore them'),
+        blockedUsers: z.array(siteUser(z)).exactOptional().describe('those that a suspension blocks'),
         tokens: z.array(siteToken(z)).max(MAX_SITE_BATCH),
         tokenSecret: hex(z, 64).nullable(),
       })
@@ -210,7 +199,7 @@ export const siteStateOperations = {
     body: (z) =>
       z.strictObject({
         startedAt: z.iso.datetime(),
-        isUnchanged: z.boolean().optional().describe('it has restored nothing, and is confirmed at once; since 0.7.0'),
+        isUnchanged: z.boolean().optional().describe('it has restored nothing, and is confirmed at once'),
       }),
     response: (z) => z.object({ startedAt: z.string() }),
   },
@@ -221,7 +210,6 @@ export const siteStateOperations = {
     status: 201,
     body: (z) => z.strictObject({ kind: z.enum(['site-backup', 'site-restore']), target: z.string().max(1024) }),
     response: (z) => z.object({ id: z.string() }),
-    olderNodeHint: 'update the node',
   },
   finishSiteSession: {
     route: 'POST /v1/site-sessions/:id/finish',

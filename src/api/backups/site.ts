@@ -17,7 +17,7 @@ export const runSummary = (z: Zod) =>
     isWholeSite: z.boolean().describe('false for the run of a schedule with labels'),
     isComplete: z.boolean().describe('the run has finished, and has stored everything that it covers'),
     volumes: z.int().min(0).describe('those that the run covers, without snapshots'),
-    busyVolumes: z.int().min(1).optional().describe('those whose backups were too slow for the run; since 0.7.0'),
+    busyVolumes: z.int().min(1).optional().describe('those whose backups were too slow for the run'),
     snapshots: z.int().min(0),
     accounts: z.int().min(0),
     objects: z.int().min(0).nullable().describe('null unless the run has stored the objects'),
@@ -46,7 +46,7 @@ export type SiteBackup = Infer<typeof siteBackup>;
 const siteBackup = (z: Zod) =>
   z.object({
     ok: z.boolean().describe('false if anything has failed'),
-    run: runView(z).nullable().describe('null below feature level 5, where only volumes are backed up'),
+    run: runView(z),
     backups: z.array(createdBackup(z)),
     objects: objectBackup(z).nullable(),
     readBytes: z.number(),
@@ -78,8 +78,8 @@ export const siteRestoreRequest = (z: Zod) =>
       .optional()
       .describe('accounts whose present tenant gets the data, although the backup records another one'),
     withAccess: option(z, 'also restore users, keys, links and grants, as `all` does'),
-    withRevokedAccess: option(z, 'also restore grants and keys that may have been revoked; since 0.6.0'),
-    replaceOlder: option(z, 'replace what an earlier restore has left; needs `withAccess`; since 0.7.0'),
+    withRevokedAccess: option(z, 'also restore grants and keys that may have been revoked'),
+    replaceOlder: option(z, 'replace what an earlier restore has left; needs `withAccess`'),
     acceptLoss: option(z, 'restore what is intact of damaged backups'),
     dryRun: option(z, 'only return the plan'),
   });
@@ -103,7 +103,7 @@ const siteRestore = (z: Zod) =>
         }),
       )
       .exactOptional()
-      .describe('the keys of the restored users; since 0.6.0'),
+      .describe('the keys of the restored users'),
     failures: z.array(z.string()).describe('what could not be restored, besides the entries above'),
     omitted: z.array(z.string()).describe('what the restore leaves out, and why'),
     warnings: z.array(z.string()),
@@ -162,6 +162,5 @@ export const siteBackupOperations = {
           .nullable()
           .describe('the backed-up cluster, if it is another one and this one has backup schedules'),
       }),
-    olderNodeHint: 'update the node',
   },
 } as const satisfies Operations;

@@ -7,15 +7,13 @@ export const BACKUP_ID = /^[0-9a-f]{16}$/;
 
 export const backupId = (z: Zod) => z.string().regex(BACKUP_ID, 'a backup id has 16 hexadecimal digits');
 
-/** These fields are absent, and so unknown, if a node or a client of version 0.4.0 took part in the backup. */
 export const sourceDetails = (z: Zod) => ({
-  snapshotName: z.string().nullable().optional().describe('null if the backup took its own snapshot; since 0.5.0'),
+  snapshotName: z.string().nullable().describe('null if the backup took its own snapshot'),
   group: z
     .object({ id: z.string(), members: z.int().min(1).describe('its snapshots at the time of the backup') })
     .nullable()
-    .optional()
-    .describe('the group snapshot that was read; since 0.5.0'),
-  settings: volumeSettings(z).optional().describe('since 0.5.0'),
+    .describe('the group snapshot that was read'),
+  settings: volumeSettings(z),
 });
 
 export type BackupView = Infer<typeof backupView>;
@@ -32,7 +30,8 @@ export const backupView = (z: Zod) =>
     dataBytes: z.number().describe('the size of the chunks that are not all zeros, before compression'),
     labels: z.record(z.string(), z.string()).describe("the volume's labels; a restore applies them on request"),
     schedule: z.object({ id: z.string(), name: z.string(), run: z.string() }).nullable(),
-    ...sourceDetails(z),
+    // These fields are absent, and so unknown, in a backup of 0.4.0.
+    ...z.object(sourceDetails(z)).partial().shape,
     sourceDamage: z.string().optional().describe('only if the data was known to be damaged when it was backed up'),
   });
 
@@ -51,14 +50,14 @@ export const backupList = (z: Zod) =>
     backups: z
       .array(
         backupView(z).extend({
-          diverged: z.literal(true).exactOptional().describe('a standby was promoted with earlier data; since 0.7.0'),
+          diverged: z.literal(true).exactOptional().describe('a standby was promoted with earlier data'),
         }),
       )
       .describe('oldest first'),
     unreadable: z
       .array(z.object({ id: z.string(), problem: z.string() }))
       .describe('damaged or newer manifests, and unfinished backups that lack chunks'),
-    noTarget: z.literal(true).exactOptional().describe('only if the location is empty; since 0.5.0'),
+    noTarget: z.literal(true).exactOptional().describe('only if the location is empty'),
   });
 
 export type BackupVerification = Infer<typeof backupVerification>;

@@ -28,24 +28,12 @@ export const SCHEDULE_FLAGS = {
   paused: '--paused',
 } as const;
 
-const LEVEL_4_FIELDS = { create: ['name', 'labels', 'cron', 'keep', 'target'], update: ['cron', 'keep'] };
 const EXACT_UNITS = Object.entries({ day: DAY_MS, hour: 3_600_000, minute: 60_000, second: 1000 });
 const ROUGH_UNITS = [...Object.entries({ year: 365.25 * DAY_MS, month: 30.44 * DAY_MS }), ...EXACT_UNITS];
 
 const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 
 export const nounOf = ({ target }: Pick<ScheduleView, 'target'>) => (target === null ? 'snapshot' : 'backup');
-
-/** Names the first option of a request that needs feature level 5, or returns null. */
-export function newerOptionOf(body: object, command: 'create' | 'update'): string | null {
-  for (const [field, value] of Object.entries(body)) {
-    const isCleared = value === null || value === false;
-    if (value === undefined || (isCleared ? command === 'create' : LEVEL_4_FIELDS[command].includes(field))) continue;
-    const flag: string = Reflect.get(SCHEDULE_FLAGS, field) ?? field;
-    return `\`schedule ${command} ${isCleared ? flag.replace('--', '--no-') : flag}\``;
-  }
-  return null;
-}
 
 /** Returns the options that set a retention: `--keep 3 --keep-daily 7`. */
 export function retentionFlags(rules: KeepRules): string {

@@ -16,7 +16,7 @@ import { targetKeyOf } from './bases.ts';
 import { BaseSnapshot } from './layers/base-snapshot.ts';
 import { SnapshotPages } from './layers/snapshot-pages.ts';
 import { type LayeredBackup, LayeredSource } from './layers/source.ts';
-import { type ChunkPlan, type LayerPlan, planBackup } from './plan.ts';
+import { type LayerPlan, planBackup } from './plan.ts';
 import { type BackupSource, BackupWriter, ChunkLost } from './writer.ts';
 
 type Session = Awaited<ReturnType<typeof beginInOrder>>;
@@ -117,23 +117,20 @@ async function attemptBackup(session: Session, request: BackupRequest, outer: Cl
 
 async function writeBackup(
   source: Omit<LayeredBackup, 'plan' | 'pages'>,
-  plan: ChunkPlan | LayerPlan,
+  plan: LayerPlan,
   context: ClusterContext,
   warnings: string[],
 ) {
-  const write = async (writer: BackupWriter) => {
-    const result = await writer.run();
-    warnings.push(...writer.warnings);
-    return result;
-  };
-  if ('changed' in plan) return write(new BackupWriter({ ...source, ...plan }, context));
   const trustsBase =
     source.trustsBase && plan.base !== null && (await areProtective(context.target, [{ header: { id: plan.base } }]));
   const base = new BaseSnapshot(plan.baseExport, context);
   const pages = new SnapshotPages(source.header.size, source.read, (offset, length) => base.read(offset, length));
   const layered = new LayeredSource({ ...source, plan, pages, trustsBase }, context);
+  const writer = new BackupWriter(layered, context);
   // A client would keep the node from removing the base.
-  return write(new BackupWriter(layered, context)).finally(() => base.close());
+  const result = await writer.run().finally(() => base.close());
+  warnings.push(...writer.warnings);
+  return result;
 }
 
 /** Returns the key of the target. */

@@ -20,7 +20,7 @@ export interface ComparedBase {
 
 /** Without a base, yields the data of the snapshot. */
 export async function* changedExtents(
-  { id, size, blockSize, usesLayers }: Output<'beginBackup'>,
+  { id, size, blockSize }: Output<'beginBackup'>,
   base: ComparedBase | null,
   chunkSize: number,
   { client, signal }: ClusterContext,
@@ -34,7 +34,7 @@ export async function* changedExtents(
     yield [{ offset: cut, length: Math.min(Math.ceil(cut / unit) * unit, size) - cut, kind: 'forced' }];
   }
   yield (base?.outdated ?? []).flatMap((block) => forced(block * blockSize, (block + 1) * blockSize));
-  const precision = usesLayers && base ? ({ precision: 'units' } as const) : {};
+  const precision = base ? ({ precision: 'units' } as const) : {};
   for (let start: number | null = 0; start !== null; ) {
     const query = { base: base?.snapshotId, start, ...precision };
     const page: Output<'backupExtents'> = await client.request('backupExtents', { id, query }, { signal });

@@ -43,8 +43,8 @@ export const BACKUP_METHODS = {
 
 /** See `ObjectRestorer`. */
 export const RESTORE_METHODS = {
-  /** Version 0.5.0 returns nothing, and would take a folder for a whole bucket. Version 0.6.0 finds no copies. */
-  beginRestore: call<RestoreOptions, { restoresFolders: true; findsCopies?: true } | undefined>(),
+  /** The CLI of version 0.7.0 requires this result. */
+  beginRestore: call<RestoreOptions, { restoresFolders: true; findsCopies: true }>(),
   /** Returns the next names of the compared accounts, and none at the end. */
   scanPresent: call<None, PresentName[]>(),
   /** Starts that scan again, with only these accounts. */

@@ -25,16 +25,12 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
     const stored = await StoredObjects.open(request.parts, context);
     if (request.bucket === undefined) context.chunks?.expect(stored.chunkCount);
     const selections = await select(request, stored);
-    const node = await call('beginRestore', options);
-    if (request.object?.isRecursive && !node?.restoresFolders)
-      throw new ArchipelagoError('unsupported-version', 'the node is too old to restore a folder', {
-        hint: 'update the node, or restore the whole bucket',
-      });
+    await call('beginRestore', options);
     const later = new LaterRevocations(request, context);
     const older = new OlderCopies(request, context);
     const filtered = selections.map(({ scope, rows: all }) => {
       const rows = later.filter(all, scope.level === 'account');
-      return { scope, rows: request.copies && node?.findsCopies ? older.filter(rows) : rows };
+      return { scope, rows: request.copies ? older.filter(rows) : rows };
     });
     await restoreRows(filtered, stored, context);
     const pending = await call('endBatches', {});

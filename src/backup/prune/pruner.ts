@@ -121,7 +121,7 @@ export class Pruner {
   /** Keeps one verified file of each chunk. Of two prunes that keep different ones, at least one sees the other. */
   private async deleteSurplusCopies(): Promise<void> {
     const { target } = this.context;
-    // A restore by 0.4.0 does not look for a copy that is newer than its listing.
+    // A restore lists the copies of a chunk again only once, so repeated prunes could keep it from finding any.
     if (this.duplicated.length === 0 || (await listNames(target, RESTORING)).length > 0) return;
     const kept = new Map<string, string>();
     await forEachBounded(this.duplicated, PARALLEL_READS, async (copies) => {

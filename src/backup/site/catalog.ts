@@ -23,10 +23,13 @@ const MAX_INLINE_BYTES = 8192;
 const partialRun = z.object({ isWholeSite: z.literal(false) });
 
 const catalogSchema = siteState(z).extend({
+  /** A catalog of 0.5.0 lacks these two fields. */
+  level: z.int().optional(),
+  nextVolumeId: z.int().min(1).optional(),
   volumes: z.array(volumeDescription(z)),
   /** The volumes and snapshots that existed, but that the run does not cover. */
   otherIds: z.array(z.string()),
-  /** The covered volumes whose backups were too slow for this run. Version 0.6.0 takes them for failed ones. */
+  /** The covered volumes whose backups were too slow for this run. */
   busyIds: z.array(z.string()).optional(),
   snapshotParts: z.array(backupId(z)),
   /** The last complete backup of the objects, which may be that of an earlier run, and the tenants at its start. */

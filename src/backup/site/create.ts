@@ -2,7 +2,7 @@
 
 import type { SiteBackup, SiteBackupRequest } from '../../api/backups/site.ts';
 import type { CreatedBackup } from '../../api/backups/views.ts';
-import { ArchipelagoError, type Clock, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
 import { targetKeyOf } from '../create/bases.ts';
@@ -14,39 +14,35 @@ import { notATarget } from '../target/errors.ts';
 import { randomId } from '../target/format.ts';
 import { targetWarnings } from '../target-warnings.ts';
 import { type CatalogStep, driveRun, type GroupOutcome, pendingGroup, type RunExecutor } from './driver.ts';
-import { omissionAtLevel, omissionsOfBackup } from './omissions.ts';
+import { omissionsOfBackup } from './omissions.ts';
 import { beginRun, finishRun, nameFailures } from './run.ts';
 
-type Options = Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey' | 'run'>;
+type Options = Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey'> & { readonly run: string };
 
 export async function createSiteBackup(request: SiteBackupRequest, context: ClusterContext): Promise<SiteBackup> {
   const { full, chunkSize, parallel = PARALLEL_VOLUMES } = request;
-  const { client, target, signal } = context;
-  const { level } = await client.request('clusterStatus', {}, { signal });
-  requireFeature(level, 'backups', 'a backup');
   await prepareForBackup(context, 'all');
   const ofTarget = await targetWarnings(context);
-  const run = supports(level, 'siteBackups') ? randomId() : undefined;
-  const executor = new LocalExecutor({ full, chunkSize, run, targetKey: await targetKeyOf(target) }, parallel, context);
-  if (run === undefined)
-    executor.cover(await client.request('listVolumes', { query: { fields: 'id,kind' } }, { signal }));
+  const options = { full, chunkSize, run: randomId(), targetKey: await targetKeyOf(context.target) };
+  const executor = new LocalExecutor(options, parallel, context);
   const ofCatalogs = (await driveRun(executor)) ?? [];
   const { groups, starts, backups, end } = executor;
+  assert(end !== null, 'a run that was not cancelled has its last catalog');
   const ofVolumes = groups.flatMap(({ errors }) =>
     Array.from(errors, ([id, error]) => ({ volume: `id:${id}`, error })),
   );
   const failures = [...(await nameFailures(ofVolumes, context)), ...ofCatalogs];
   const total = (count: 'readBytes' | 'transferredBytes') =>
-    [...starts, ...backups, end].reduce((bytes, each) => bytes + (each?.[count] ?? 0), 0);
+    [...starts, ...backups, end].reduce((bytes, each) => bytes + each[count], 0);
   return {
     ok: failures.length === 0,
-    run: end?.run ?? null,
+    run: end.run,
     backups,
-    objects: end?.objects ?? null,
+    objects: end.objects,
     readBytes: total('readBytes'),
     transferredBytes: total('transferredBytes'),
     failures,
-    omitted: end === null ? [omissionAtLevel(level)] : omissionsOfBackup(end.catalog, end.objects),
+    omitted: omissionsOfBackup(end.catalog, end.objects),
     warnings: [...new Set([...ofTarget, ...[...starts, ...backups].flatMap(({ warnings }) => warnings)])],
   };
 }
@@ -71,20 +67,16 @@ class LocalExecutor implements RunExecutor<string> {
     this.step = stepsOf({ ...context, chunks: new ChunkIndex(context.target) });
   }
 
-  cover(records: readonly { id: string; kind: string }[]): void {
-    this.groups = records.flatMap(({ id, kind }) => (kind === 'volume' ? pendingGroup([id]) : []));
-  }
-
   async writeCatalog(step: CatalogStep) {
     const { run: id, ...options } = this.options;
-    if (id === undefined) return [];
     const request = { ...options, id, schedule: null, isWholeSite: true };
     if (step === 'finishCatalog') {
       this.end = await finishRun(request, this.step());
       return this.end.failures;
     }
     const start = await beginRun(request, this.step());
-    if (this.starts.length === 0) this.cover(start.catalog.volumes);
+    if (this.starts.length === 0)
+      this.groups = start.catalog.volumes.flatMap(({ id, kind }) => (kind === 'volume' ? pendingGroup([id]) : []));
     this.starts.push(start);
     return start.failures;
   }

@@ -14,15 +14,15 @@
  */
 import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts';
 import { MAX_SITE_BATCH, type RestoredSetting } from '../../api/backups/site-state.ts';
-import { batchesOf, requireFeature, supports } from '../../base/index.ts';
+import { batchesOf } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { SiteContents } from './contents.ts';
 import {
   afterReset,
   BATCH_WITH_KEYS,
   fullNameOf,
+  hasExtraFields,
   keyNamesOf,
-  needsNamedKeys,
   type SiteUser,
   suspendedFirst,
   usersIn,
@@ -36,7 +36,6 @@ interface RestoreState {
   readonly request: SiteRestoreRequest;
   readonly isSite: boolean;
   readonly dryRun: boolean;
-  readonly level: number;
   readonly contents: SiteContents;
   readonly later: LaterRecords;
   readonly tenants: ReadonlyMap<string, Tenant>;
@@ -61,20 +60,17 @@ export class CredentialRestorer {
     const { client, signal } = this.context;
     const { accounts = [], secrets } = this.restore.contents.site?.catalog ?? {};
     if (!secrets) return;
-    const { level, later } = this.restore;
+    const { later } = this.restore;
     const backedUp = new Map(usersIn(secrets).map((user) => [fullNameOf(user), user]));
     const vetted = suspendedFirst(usersIn(later.secrets));
     const { tokenSecret } = later.secrets!;
-    const hasKeys = vetted.some((user) => needsNamedKeys(user) && this.restore.tenants.has(user.account));
-    if (hasKeys) requireFeature(level, 'namedKeys', 'the restore of named keys');
+    const hasKeys = vetted.some((user) => hasExtraFields(user) && this.restore.tenants.has(user.account));
     const inUse = await this.findAccountsInUse();
     const valid = vetted.map((user) => (resetAccounts.includes(user.account) ? afterReset(user) : user));
     const olderUsers = await this.updateOlderUsers(valid);
     // The node leaves a present user as it is.
     const remaining = valid.map((user) => (inUse.has(user.account) && !this.isAdded(user) ? withoutKeys(user) : user));
     const usersOf = Map.groupBy(remaining, ({ account }) => account);
-    // A node of version 0.5.0 refuses the field.
-    const resetCheck = supports(level, 'namedKeys') ? { backupAt: new Date(backupAtMs).toISOString() } : {};
     for (const { name, accountId } of accounts) {
       const tenant = this.restore.tenants.get(name);
       if (tenant === undefined || this.restore.contents.accounts.get(name) !== accountId) continue;
@@ -88,7 +84,7 @@ export class CredentialRestorer {
           accountId: tenant.accountId ?? accountId,
           secrets: { users, tokenSecret: this.restore.isSite ? tokenSecret : null },
           isLast: users === batches.at(-1),
-          ...resetCheck,
+          backupAt: new Date(backupAtMs).toISOString(),
           dryRun: this.restore.dryRun || !isWanted,
         };
         const results = await client.request('restoreUsers', { body }, { signal });

@@ -15,8 +15,8 @@ export const usersIn = (secrets: Catalog['secrets'] | undefined): SiteUser[] => 
   ...(secrets?.blockedUsers ?? []),
 ];
 
-/** Whether the user has fields that a node of version 0.5.0 would drop silently. */
-export const needsNamedKeys = ({ keys, addedByTenant, sso, suspension, hiddenShares }: SiteUser): boolean =>
+/** Whether the user has fields that can make its record large, and so needs a batch of `BATCH_WITH_KEYS`. */
+export const hasExtraFields = ({ keys, addedByTenant, sso, suspension, hiddenShares }: SiteUser): boolean =>
   (keys ?? addedByTenant ?? sso ?? suspension ?? hiddenShares) !== undefined;
 
 export function keyNamesOf({ keyHash, keys = [], sso }: SiteUser): string[] {

@@ -9,10 +9,9 @@
 import type { Output } from '../../api/admin.ts';
 import type { SiteCopies } from '../../api/backups/copies.ts';
 import { MAX_SITE_BATCH, type RestoredSetting } from '../../api/backups/site-state.ts';
-import { batchesOf, supports } from '../../base/index.ts';
+import { batchesOf } from '../../base/index.ts';
 import type { CopyOptions } from '../../objects/index.ts';
 import type { ClusterContext } from '../context.ts';
-import { hasCode } from '../target/errors.ts';
 import { BATCH_WITH_KEYS, type SiteUser } from './keys.ts';
 
 export type Tenant = Output<'restoreAccounts'>[number];
@@ -21,17 +20,8 @@ export interface OlderAccountOptions {
   /** The backed-up cluster, and the time of its catalog. */
   readonly clusterId: string;
   readonly backupAt: string;
-  readonly level: number;
   readonly replaces: boolean;
   readonly dryRun: boolean;
-}
-
-/** Returns null for a node of version 0.6.0. It must precede the restore, which overwrites the last record. */
-export function readCopies({ client, signal }: ClusterContext): Promise<SiteCopies | null> {
-  return client.request('describeCopies', {}, { signal }).catch((error: unknown) => {
-    if (hasCode(error, 'not-found', 'unsupported-version')) return null;
-    throw error;
-  });
 }
 
 export class OlderAccounts {
@@ -66,8 +56,8 @@ export class OlderAccounts {
 
   /** Records the accounts that the restore fills. With `isSettled`, none of them is outdated any more. */
   async mark(tenants: Iterable<Tenant>, isSettled: boolean): Promise<void> {
-    const { clusterId, level, dryRun } = this.options;
-    if (dryRun || !supports(level, 'restoredCopies')) return;
+    const { clusterId, dryRun } = this.options;
+    if (dryRun) return;
     const marks = [...tenants].flatMap(({ name, accountId, isReserved }) => {
       const copyAt = this.copyTimes.get(name);
       const isWanted = isSettled ? this.outdatedSince(name) !== null : isReserved || copyAt !== undefined;
@@ -78,11 +68,11 @@ export class OlderAccounts {
       await this.context.client.request('markAccountCopies', { body: { accounts } });
   }
 
-  /** The objects of an account that has a later backup are not older. Below level 7, its time is only a bound. */
+  /** The objects of an account that has a later backup are not older. */
   objectOptions(accounts: readonly string[]): CopyOptions {
-    const { clusterId, backupAt, level, replaces } = this.options;
+    const { clusterId, backupAt, replaces } = this.options;
     const outdatedAccounts = accounts.filter((name) => this.outdatedSince(name) !== null);
-    const isLater = (name: string) => supports(level, 'restoredCopies') && (this.copyTimes.get(name) ?? '') > backupAt;
+    const isLater = (name: string) => (this.copyTimes.get(name) ?? '') > backupAt;
     const comparedAccounts = accounts.filter((name) => !isLater(name));
     const copyTimesMs = Array.from(this.copyTimes, ([name, time]) => [name, Date.parse(time)] as const);
     return { clusterId, comparedAccounts, outdatedAccounts, copyTimesMs, replacesOlder: replaces };

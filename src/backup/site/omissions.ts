@@ -1,7 +1,7 @@
 /** The statements of what a backup or a restore has left out. Each has the form `WHAT: WHY`. */
 import type { ObjectBackup } from '../../api/backups/objects.ts';
 import type { SiteRestore } from '../../api/backups/site.ts';
-import { FEATURES, plural } from '../../base/index.ts';
+import { plural } from '../../base/index.ts';
 import type { Catalog } from './catalog.ts';
 import type { SiteContents } from './contents.ts';
 import { usersIn } from './keys.ts';
@@ -15,10 +15,6 @@ function omission(counts: Readonly<Record<string, number | undefined>>, reason: 
   const items = Object.entries(counts).flatMap(([noun, count]) => (count ? plural(count, noun) : []));
   return items.length === 0 ? [] : [`${items.join(', ')}: ${reason}`];
 }
-
-export const omissionAtLevel = (level: number) =>
-  `objects, snapshots, accounts, users and schedules: they need feature level ${FEATURES.siteBackups}, and the ` +
-  `cluster is at ${level}; when all nodes run the new version, run \`archipelago cluster upgrade --finish\``;
 
 export function omissionsOfBackup({ counts, secrets }: Catalog, objects: ObjectBackup | null): string[] {
   const { temporaryUrlKeys, publicLinks, unfinishedUploads } = objects?.omitted ?? {};

@@ -5,7 +5,7 @@
 import type { SiteCopies } from '../../api/backups/copies.ts';
 import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts';
 import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
-import { ArchipelagoError, batchesOf, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, supports } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import { isFuture } from '../history/order-doubts.ts';
 import { runIdOf } from '../history/timeline.ts';
@@ -29,7 +29,7 @@ import {
 import { CredentialRestorer } from './credentials.ts';
 import { usersIn } from './keys.ts';
 import { type LaterRecords, readLaterRuns } from './later-runs.ts';
-import { OlderAccounts, readCopies, type Tenant } from './older-accounts.ts';
+import { OlderAccounts, type Tenant } from './older-accounts.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
@@ -39,11 +39,8 @@ export async function restoreSite(request: SiteRestoreRequest, outer: ClusterCon
   const context = salvaging(request, outer);
   const { client, signal } = context;
   const scope = parseScope(request);
-  const { level } = await client.request('clusterStatus', {}, { signal });
-  requireFeature(level, 'siteBackups', 'the restore of a site, an account or objects');
   const { clusterId } = await client.request('whoAmI', {}, { signal });
-  if (request.replaceOlder) requireFeature(level, 'restoredCopies', '--replace-older');
-  const standby = await findPromotion(level, context);
+  const standby = await findPromotion(context);
   const isFollowed = request.all && request.run === undefined && standby?.targetId === context.target.identity.id;
   const cluster = request.cluster ?? ((isFollowed && standby?.sourceClusterId) || undefined);
   const source = await chooseSource({ ...request, cluster }, clusterId, context);
@@ -51,15 +48,15 @@ export async function restoreSite(request: SiteRestoreRequest, outer: ClusterCon
     olderCopies: request.replaceOlder ? 'replace' : request.acceptLoss ? 'keep' : undefined,
     promotion: standby?.sourceClusterId === source.clusterId ? standby : undefined,
   };
-  const restorer = new SiteRestorer(request, scope, source, { level, policy }, context);
+  const restorer = new SiteRestorer(request, scope, source, policy, context);
   const run = () => restorer.run(source.clusterId === clusterId);
   return request.dryRun ? run() : withLeases(restorer.leasedIds(), context, run);
 }
 
 /** Returns the standby that this cluster was, if it has been promoted. */
-async function findPromotion(level: number, { client, signal }: ClusterContext) {
-  const standby = supports(level, 'standby') ? await client.request('standbyStatus', {}, { signal }) : null;
-  return standby?.state === 'promoted' ? standby : null;
+async function findPromotion({ client, signal }: ClusterContext) {
+  const standby = await client.request('standbyStatus', {}, { signal });
+  return standby.state === 'promoted' ? standby : null;
 }
 
 function withLeases<Result>(
@@ -74,7 +71,6 @@ class SiteRestorer {
   private readonly request: SiteRestoreRequest;
   private readonly scope: Scope;
   private readonly source: RestoreSource;
-  private readonly level: number;
   private readonly policy: OlderCopyPolicy;
   private readonly context: ClusterContext;
   private readonly step: () => ClusterContext;
@@ -99,13 +95,12 @@ class SiteRestorer {
     request: SiteRestoreRequest,
     scope: Scope,
     source: RestoreSource,
-    { level, policy }: { level: number; policy: OlderCopyPolicy },
+    policy: OlderCopyPolicy,
     context: ClusterContext,
   ) {
     this.request = request;
     this.scope = scope;
     this.source = source;
-    this.level = level;
     this.policy = policy;
     this.context = context;
     this.step = stepsOf(context);
@@ -127,7 +122,9 @@ class SiteRestorer {
     if (!this.request.acceptLoss) await this.refuseStaleVolumes();
     // It precedes every change, because it fails if a later run is unreadable.
     if (this.withAccess) this.later = await readLaterRuns(contents, source, this.context);
-    const copies = selection.hasUsers ? await readCopies(this.context) : null;
+    // This must precede the restore, which overwrites the last record.
+    const { client, signal } = this.context;
+    const copies = selection.hasUsers ? await client.request('describeCopies', {}, { signal }) : null;
     if (copies !== null && !isSameCluster) this.older = this.compareAccounts(copies);
     const startedAt = isSite ? await this.restoreSettings() : null;
     await this.restoreAccounts();
@@ -142,9 +139,7 @@ class SiteRestorer {
       await this.older?.mark(this.tenants.values(), true);
     const isUnchanged = copies?.awaitsConfirmation === false && isSuccess(result) && !hasRestored(result);
     if (startedAt !== null && !dryRun && isSuccess(result))
-      await this.context.client.request('completeSiteRestore', {
-        body: { startedAt, ...(isUnchanged && { isUnchanged }) },
-      });
+      await client.request('completeSiteRestore', { body: { startedAt, ...(isUnchanged && { isUnchanged }) } });
     const run = (contents.site ?? source.runs.at(-1))?.view ?? null;
     const unfinished =
       run?.finishedAt === null ? [`run ${run.id} had not finished; what it lacks comes from earlier backups`] : [];
@@ -161,10 +156,10 @@ class SiteRestorer {
   }
 
   private compareAccounts(copies: SiteCopies): OlderAccounts | null {
-    const { source, contents, level, dryRun, request } = this;
+    const { source, contents, dryRun, request } = this;
     const backupAt = contents.site?.catalog.at;
     if (backupAt === undefined) return null;
-    const options = { clusterId: source.clusterId, backupAt, level, dryRun, replaces: request.replaceOlder === true };
+    const options = { clusterId: source.clusterId, backupAt, dryRun, replaces: request.replaceOlder === true };
     return new OlderAccounts(copies, options, this.context);
   }
 
@@ -264,7 +259,7 @@ class SiteRestorer {
     const { scope, withAccess, dryRun, request } = this;
     const { withRevokedAccess } = request;
     // Without the times of revocations, any grant that an open account lacks may have been revoked.
-    const isUnrecorded = withAccess && !withRevokedAccess && !supports(Math.min(level, this.level), 'accessReset');
+    const isUnrecorded = withAccess && !withRevokedAccess && !supports(level, 'accessReset');
     const accounts = new Map<string, RestoredAccount>();
     for (const { name, accountId, isReserved } of this.tenants.values()) {
       const isInUse = !isReserved && !request.reuse?.includes(name);
@@ -370,9 +365,9 @@ class SiteRestorer {
   }
 
   private async restoreCredentials(isSameCluster: boolean): Promise<void> {
-    const { request, dryRun, level, contents, later, tenants, older, removedAccounts, result } = this;
+    const { request, dryRun, contents, later, tenants, older, removedAccounts, result } = this;
     const isSite = this.scope.kind === 'site';
-    const state = { request, isSite, dryRun, level, contents, later, tenants, older, removedAccounts, result };
+    const state = { request, isSite, dryRun, contents, later, tenants, older, removedAccounts, result };
     const restorer = new CredentialRestorer(state, this.context);
     if (this.selection.hasUsers && this.withAccess && contents.site !== null) {
       const backupAtMs = this.trustedTimeOf(contents.site.catalog.at);

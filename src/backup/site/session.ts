@@ -1,11 +1,9 @@
 /** Lists an operation that runs in the CLI as a job of the node, which shows its progress and can cancel it. */
 
-import { olderNode } from '../../api/client/client.ts';
 import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, type ErrorBody } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import { inJob } from '../session.ts';
-import { hasCode } from '../target/errors.ts';
 
 const FINISH = { timeoutMs: 5000 };
 const PARTLY_FAILED: ErrorBody = {
@@ -20,11 +18,7 @@ export async function asJob<Result extends { ok: boolean }>(
   work: (context: ClusterContext) => Promise<Result>,
 ): Promise<Result> {
   const { client, target } = context;
-  const session = await client
-    .open('beginSiteSession', { body: { kind, target: target.name } })
-    .catch((error: unknown) => {
-      throw hasCode(error, 'not-found') ? olderNode() : error;
-    });
+  const session = await client.open('beginSiteSession', { body: { kind, target: target.name } });
   // The result does not depend on the job's record.
   const finish = (error: ErrorBody | null) =>
     Promise.allSettled([client.request('finishSiteSession', { id: session.value.id, body: { error } }, FINISH)]);

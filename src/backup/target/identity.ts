@@ -110,7 +110,6 @@ export class TargetIdentity {
       if (id === null) throw notATarget(this.transport);
       // A node could write backups with its master key, but the user's key could not restore them.
       if (master !== null) requireSlot(this.transport, slots);
-      // Version 0.4.0 would start a plain target here.
       if (targetFile === 'missing') await this.rewriteTargetFile();
       await this.repairMac().catch((error: unknown) => {
         // A scheduled run must still be able to free space.

@@ -142,7 +142,7 @@ export class BranchRestorer {
         if (isFilled) finished.set(snapshot, snapshotId);
         if (clones.length > 0) origins.set(clones, { source: { snapshotId }, known });
       }
-      if (volume !== null && (await this.fill(hidden, volume))) finished.set(volume, hidden.id!);
+      if (volume !== null && (await this.fill(hidden, volume))) finished.set(volume, hidden.id);
       await hidden.complete();
       await this.publish(finished);
       // The temporary snapshots last until this function returns.

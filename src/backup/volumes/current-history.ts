@@ -13,7 +13,6 @@ import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
 import type { ClusterContext } from '../context.ts';
 import { continuedBackups, isBackupOf, predecessorsOf } from '../history/succession.ts';
 import type { Header } from '../manifest.ts';
-import { hasCode } from '../target/errors.ts';
 import { describeTrash } from './grants.ts';
 import { describeCluster } from './plan.ts';
 
@@ -28,14 +27,8 @@ export async function findCurrentHistory(
 ): Promise<Header[] | null> {
   // A standby follows only scheduled backups.
   if (!named.some((each) => each.clusterId !== clusterId && each.schedule !== null)) return null;
-  try {
-    const own = named.filter((each) => each.clusterId === clusterId);
-    return (await findFollowed(named, own, context)) ?? (await findPromoted(named, own, context));
-  } catch (error) {
-    // The node or its feature level is too old for a standby.
-    if (hasCode(error, 'not-found', 'conflict', 'unsupported-version')) return null;
-    throw error;
-  }
+  const own = named.filter((each) => each.clusterId === clusterId);
+  return (await findFollowed(named, own, context)) ?? (await findPromoted(named, own, context));
 }
 
 /** A standby's own volume is outdated once the followed cluster has taken over from it. */

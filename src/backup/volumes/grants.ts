@@ -4,7 +4,6 @@ import type { ClusterContext } from '../context.ts';
 import { listHeaders } from '../history/list.ts';
 import { refuseUnknown } from '../history/order-doubts.ts';
 import type { Header } from '../manifest.ts';
-import { hasCode } from '../target/errors.ts';
 import { describeBackup } from './items.ts';
 import { describeCluster } from './plan.ts';
 
@@ -50,11 +49,7 @@ export async function describeTrash({ client, signal }: ClusterContext): Promise
   const all: VolumeDescription[] = [];
   for (;;) {
     const query = { trashedAfter: all.at(-1)?.id ?? '0' };
-    const page = await client.request('describeVolumes', { query }, { signal }).catch((error: unknown) => {
-      // A node of version 0.5.0, or one below level 5, lacks the query. The result lists the grants as unconfirmed.
-      if (hasCode(error, 'invalid-argument', 'unsupported-version')) return [];
-      throw error;
-    });
+    const page = await client.request('describeVolumes', { query }, { signal });
     if (page.length === 0) return all;
     all.push(...page);
   }

@@ -50,7 +50,7 @@ export async function withHiddenVolume<Result>(
     const volume = new HiddenVolume(session.value, body.staging?.source ? known : null, context);
     const result = await work(volume).finally(() => volume.disconnect());
     // The node also cleans up when the session closes, but the caller could not wait for that.
-    if (id !== undefined) await Promise.allSettled([client.request('endRestore', { id }, { signal: outer.signal })]);
+    await Promise.allSettled([client.request('endRestore', { id }, { signal: outer.signal })]);
     return result;
   }).catch(async (error: unknown) => {
     // Until the node has removed the volume, another attempt would find the name taken.
@@ -60,8 +60,7 @@ export async function withHiddenVolume<Result>(
 }
 
 export class HiddenVolume {
-  /** Undefined below feature level 5. */
-  readonly id: string | undefined;
+  readonly id: string;
   private readonly uri: string;
   private readonly context: JobContext;
   private disk: NbdClient | null = null;
@@ -170,12 +169,12 @@ export class HiddenVolume {
     try {
       for (const blocks of batchesOf(indexes, Math.min(MAX_MERGED_BLOCKS, Math.ceil(MERGE_BYTES / blockSize)))) {
         if (clock.nowMs() >= untilMs) return;
-        await client.request('mergeRestore', { id: this.id!, body: { blocks } }, { signal });
+        await client.request('mergeRestore', { id: this.id, body: { blocks } }, { signal });
         this.advance(0);
       }
     } catch (error) {
       signal.throwIfAborted();
-      // That includes the refusal below feature level 7.
+      // A merge only frees space, so its failure must not fail the restore.
       if (!(error instanceof ArchipelagoError)) throw error;
     }
   }

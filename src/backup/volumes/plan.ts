@@ -63,7 +63,6 @@ export async function planRestore(request: PlanRequest, context: ClusterContext)
   const existing = await describeCluster(context);
   const unused = clusterId === localCluster ? null : await findUnusedFirstVolume(existing, context);
   const copies = existing.filter(({ restoredFrom }) => restoredFrom?.clusterId === clusterId);
-  // A node of version 0.6.0 reports no state, and would refuse the query.
   const checked = copies.some((copy) => needsWriteCheck(copy, request))
     ? await describeCluster(context, clusterId)
     : [];

@@ -90,7 +90,7 @@ async function checkOriginal(clusterId: string, id: string, name: string, { clie
 
 /** Returns a warning unless a schedule backs up the volume. */
 export async function checkCoverage({ id, name }: { id: string; name: string }, { client }: ClusterContext) {
-  // The restore has succeeded, also if the node is too old for this query.
+  // The restore has succeeded, even if this query fails.
   const rows = await client.request('listVolumes', { query: { ids: id, fields: 'coverage' } }).catch(() => []);
   const coverage = (rows as VolumeRow[])[0]?.coverage;
   if (!coverage) return [`check that a backup schedule covers '${name}'`];

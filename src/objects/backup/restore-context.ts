@@ -20,8 +20,6 @@ export interface RestoreContext {
   readonly copies: CopyOptions | undefined;
   /** A dry run must not create the index, which any call would. */
   readonly hasIndex: boolean;
-  /** Whether the feature level allows the links of `restored-moves.ts`. */
-  readonly linksMoves: boolean;
   readonly totals: {
     readonly restored: Counts;
     readonly present: Counts;

@@ -232,8 +232,8 @@ export class RestoredBucket {
 
   /** The revocation of older shares comes last, because it would withhold the missing ones. */
   async finish(): Promise<void> {
-    const { index, linksMoves, dryRun } = this.context;
-    if (this.hasMoves && linksMoves && !dryRun) await linkRestoredMoves(index, this.identity!);
+    const { index, dryRun } = this.context;
+    if (this.hasMoves && !dryRun) await linkRestoredMoves(index, this.identity!);
     await this.restoreShares();
     if (!this.isOutdated || this.isRefused || !this.shares.isComplete) return;
     const { context, key } = this;

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Publication } from '../../api/backups/restore-sessions.ts';
 import { handleOf, toHandles } from '../../backup/handles.ts';
-import { supports, type VolumeId } from '../../base/index.ts';
+import type { VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type Lineage, MAX_LINEAGE, MAX_PREDECESSORS, type Registry, type VolumeRecord } from '../../registry/index.ts';
 
@@ -35,7 +35,7 @@ export async function recordLineage(cluster: ClusterAccess, id: VolumeId, whole:
     handles: whole.handles.slice(0, MAX_LINEAGE),
     predecessors: whole.predecessors.slice(0, MAX_PREDECESSORS),
   };
-  if (!supports(registry.level, 'volumeSuccession') || isDeepStrictEqual(registry.byId(id)?.lineage, lineage)) return;
+  if (isDeepStrictEqual(registry.byId(id)?.lineage, lineage)) return;
   if (JSON.stringify(lineage).length > MAX_LINEAGE_CHARACTERS) return;
   await cluster.propose({ type: 'recordLineage', id, lineage });
 }

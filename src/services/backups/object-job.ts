@@ -16,7 +16,7 @@ const IDLE_REPORT_MS = 10_000;
 type Job = JobContext<typeof OBJECT_TRANSFER_JOB.parent>;
 
 export const serveObjectTransfer = jobServer(OBJECT_TRANSFER_JOB, async (request, job) => {
-  const { config, direction, socket, hasIndex, linksMoves, damage } = request;
+  const { config, direction, socket, hasIndex, damage } = request;
   const { clock } = job;
   job.lowerCpuPriority();
   const { store: blockStore, callIndex: index, log } = await job.openNode(config);
@@ -26,7 +26,6 @@ export const serveObjectTransfer = jobServer(OBJECT_TRANSFER_JOB, async (request
     index,
     blockStore,
     hasIndex,
-    linksMoves,
     damage,
     generations,
     clock,

@@ -17,7 +17,6 @@ export const OBJECT_TRANSFER_JOB: JobKind<
     direction: 'backup' | 'restore';
     socket: string;
     hasIndex: boolean;
-    linksMoves: boolean;
     damage: DamageEntry[];
   },
   null,

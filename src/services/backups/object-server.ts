@@ -36,8 +36,6 @@ export interface TransferHost {
   readonly index: IndexCaller;
   readonly blockStore: BlockStore;
   readonly hasIndex: boolean;
-  /** Set from feature level 7. */
-  readonly linksMoves?: boolean;
   /** The damage record at the start. */
   readonly damage?: readonly DamageEntry[];
   readonly clock: Clock;
@@ -108,7 +106,6 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
           access,
           dryRun,
           hasIndex,
-          linksMoves: host.linksMoves === true,
           totals,
           undelete,
           copies,

@@ -6,7 +6,7 @@ import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input, Stream } from '../../api/handlers.ts';
 import { type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { TRANSFER_PROTOCOL } from '../../backup/objects/protocol.ts';
-import { ArchipelagoError, requireFeature, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, retryUntil } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
@@ -48,8 +48,7 @@ export async function resumeObjectDeletion(
   const { registry } = cluster;
   await cluster.barrier();
   // A request would create the index.
-  const mayBePaused = supports(registry.level, 'siteBackups') && registry.table() !== null;
-  return { buckets: mayBePaused ? await resumeDeletion(files, request, signal) : [] };
+  return { buckets: registry.table() === null ? [] : await resumeDeletion(files, request, signal) };
 }
 
 class ObjectTransfers {
@@ -67,7 +66,6 @@ class ObjectTransfers {
     const { clusterId, http } = this.options.config;
     const kind = `object-${direction}`;
     await this.cluster.barrier();
-    requireFeature(registry.level, 'siteBackups', `a ${direction} of objects`);
     // The store may have an index that the registry lacks.
     if (registry.table() === null && registry.awaitsAdoption)
       throw new ArchipelagoError('unavailable', `a ${direction} of objects must wait until the recovery is finished`, {
@@ -91,8 +89,7 @@ class ObjectTransfers {
     const { registry, clock } = this.cluster;
     const { config, runJob } = this.options;
     const damage = registry.damageEntries() ?? [];
-    const linksMoves = supports(registry.level, 'renames');
-    const request = { config, direction, socket, hasIndex: registry.table() !== null, linksMoves, damage };
+    const request = { config, direction, socket, hasIndex: registry.table() !== null, damage };
     try {
       await runJob(OBJECT_TRANSFER_JOB, request, {
         handlers: {

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
@@ -49,7 +49,6 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
   return {
     async describeVolumes({ query }) {
       await cluster.barrier();
-      requireFeature(registry.level, 'siteBackups', 'restoring volumes with their settings');
       if (query.trashedAfter !== undefined) return describeTrash(registry, Number(query.trashedAfter), PAGE_RECORDS);
       if (query.copiesOf !== undefined) return describeCopies(cluster, query.copiesOf, query.after);
       const page: VolumeRecord[] = [];
@@ -60,14 +59,12 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
     async beginRestore({ body }, { signal }) {
       const { value, job } = await begin(body, signal);
       const { id } = value;
-      // By id, so that a rename cannot redirect the data. Below level 3, a node may not accept an id.
-      const uri = supports(registry.level, 'volumeIds') ? unixNbdUri(options.config.nbd.socket, `id:${id}`) : value.uri;
-      return { value: { uri, ...(supports(registry.level, 'siteBackups') && { id }) }, job };
+      // By id, so that a rename cannot redirect the data.
+      return { value: { uri: unixNbdUri(options.config.nbd.socket, `id:${id}`), id }, job };
     },
     publishRestore: ({ body }) => publish(cluster, imports, body, options.config.clusterId),
     async mergeRestore({ id, body: { blocks } }, { signal }) {
       const record = await cluster.find(`id:${id}`);
-      requireFeature(registry.level, 'replicaMerges', 'merging a hidden volume');
       if (!record.staged)
         throw new ArchipelagoError('conflict', `${record.kind} '${record.name}' is not being restored`);
       const request = { id: record.id, blocks };
@@ -142,7 +139,6 @@ async function takeRestoredState(cluster: ClusterAccess, id: VolumeId, snapshotA
   const record = cluster.registry.byId(id);
   // A restore by backup id is a plain import, which can have no snapshot.
   if (record?.kind !== 'volume' || !record.staged) return null;
-  if (!supports(cluster.registry.level, 'restoredCopies')) return null;
   const request = { name: `archipelago-restore-${randomBytes(8).toString('hex')}`, volumeName: record.name };
   const taking = changeVolume(cluster, { volume: `id:${id}`, first: record }, (change) =>
     change.send('snapshot', request),

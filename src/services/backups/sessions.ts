@@ -15,8 +15,6 @@ import {
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   GROUP_LABEL,
-  requireFeature,
-  supports,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -64,7 +62,6 @@ class BackupSessions {
   async begin(body: Input<'beginBackup'>['body'], connection: AbortSignal): Promise<Stream<Output<'beginBackup'>>> {
     const { cluster } = this;
     const source = await cluster.find(body.volume);
-    requireFeature(cluster.registry.level, 'backups', 'a backup');
     refuseDoubtful(source);
     if (source.importer !== null) throw new ArchipelagoError('in-use', `'${source.name}' is still being imported`);
     if (body.part !== undefined && source.kind !== 'snapshot')
@@ -146,7 +143,7 @@ class BackupSessions {
     const volume = source.kind === 'snapshot' && source.originId !== null ? registry.byId(source.originId) : null;
     const name = (volume ?? source).labels[ACCOUNT_LABEL];
     if (name === undefined || registry.account(name) !== null) return;
-    if (supports(registry.level, 'siteBackups')) await identifyAccounts(this.cluster, [name]);
+    await identifyAccounts(this.cluster, [name]);
   }
 
   private async takeSnapshot(volume: VolumeRecord, backupId: string): Promise<VolumeRecord> {
@@ -185,7 +182,7 @@ class BackupSessions {
       uri: uriOf(snapshot),
       snapshot: identityOf(snapshot),
       ...(snapshot.restoredFrom !== undefined && { isRestoredSnapshot: true as const }),
-      ...(supports(registry.level, 'backupLayers') && { usesLayers: true as const }),
+      usesLayers: true,
       bases: bases.map(describeBase),
       relatives: relatives.map(describeBase),
     };

@@ -1,5 +1,5 @@
 /** The lifetime of the snapshots that backups take. */
-import { ACCOUNT_LABEL, ArchipelagoError, BACKUP_SESSION_LABEL, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, BACKUP_SESSION_LABEL } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { countSkippedIds, type VolumeRecord } from '../../registry/index.ts';
 import { retryCleanup } from '../volumes/cleanup.ts';
@@ -37,8 +37,8 @@ export async function releaseSnapshot(
 
 /** Ids order the backups, so a cluster that was rolled back must not use those again that a target has. */
 export async function skipKnownIds(cluster: ClusterAccess, lastKnownId = 0): Promise<void> {
-  const { nextVolumeId, level } = cluster.registry;
-  if (!supports(level, 'siteBackups') || lastKnownId < nextVolumeId) return;
+  const { nextVolumeId } = cluster.registry;
+  if (lastKnownId < nextVolumeId) return;
   if (nextVolumeId + countSkippedIds(nextVolumeId, lastKnownId) <= lastKnownId) {
     const cause = `this cluster cannot reach volume id ${lastKnownId}, which its backups in the target have used`;
     throw new ArchipelagoError('conflict', `${cause}, so restores would prefer them to a new backup`, {

@@ -2,7 +2,7 @@
 
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Principal, requireRole } from '../../api/roles.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { forecastOf } from './forecast.ts';
@@ -44,13 +44,11 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
     },
     async pauseSchedule({ name }, { principal }) {
       const { scheduleId } = await findToChange(cluster, name, principal);
-      requireFeature(registry.level, 'scheduleOptions', 'pausing a schedule');
       return view(await cluster.propose({ type: 'pauseSchedule', scheduleId }));
     },
     async resumeSchedule({ name, query }, { principal }) {
       const schedule = await findToChange(cluster, name, principal);
       const { scheduleId } = schedule;
-      requireFeature(registry.level, 'scheduleOptions', 'resuming a schedule');
       if (schedule.paused && awaitsRestore(registry, schedule)) throw incompleteRestore();
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null && !query.force) throw superseded;
@@ -61,12 +59,10 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       const schedule = await findToChange(cluster, name, principal);
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null) throw superseded;
-      if (query.failed) requireFeature(registry.level, 'scheduleOptions', 'repeating a run');
       return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule));
     },
     async reportBackupDamage({ name, body: damage }) {
       const { scheduleId } = await find(cluster, name);
-      requireFeature(registry.level, 'scheduleOptions', 'reporting damaged backups');
       return view(await cluster.propose({ type: 'recordBackupDamage', scheduleId, damage }));
     },
     checkBackupTargets: (_, { signal }) => checkActiveTargets(cluster, options, signal),

@@ -2,9 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Input } from '../../api/handlers.ts';
-import { newerOptionOf } from '../../api/text/schedules.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
-import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   checkNewSchedule,
@@ -39,8 +38,7 @@ export async function createSchedule(
 ): Promise<Change> {
   const { name, labels = {}, cron, paused, key, target: location, ...settings } = body;
   await cluster.barrier();
-  requireFeature(cluster.registry.level, 'schedules', 'a schedule');
-  checkRequest(cluster, body, 'create');
+  checkRequest(cluster, body);
   const reference = referenceOf(location, key);
   const definition = {
     ...splitSettings(settings).set,
@@ -67,11 +65,7 @@ export async function updateSchedule(
   signal: AbortSignal,
 ): Promise<Change & { notes?: string[] }> {
   const { scheduleId } = current;
-  checkRequest(cluster, body, 'update');
-  if (!supports(cluster.registry.level, 'scheduleOptions')) {
-    const { cron = null, keep = null } = body;
-    return { schedule: await cluster.propose({ type: 'updateSchedule', scheduleId, cron, keep }), uncheckedNodes: [] };
-  }
+  checkRequest(cluster, body);
   const { target: location, key, allowPlain, ...settings } = body;
   const { set, clear } = splitSettings(settings);
   const change = (set: ScheduleSettings) => cluster.propose({ type: 'changeSchedule', scheduleId, set, clear });
@@ -94,11 +88,9 @@ export async function updateSchedule(
   return { schedule: await change({ ...set, target }), ...report, notes: describeChange(previous, target) };
 }
 
-function checkRequest({ registry, clock }: ClusterAccess, body: Update, command: 'create' | 'update'): void {
+function checkRequest({ clock }: ClusterAccess, body: Update): void {
   if (body.cron !== undefined) checkCron(body.cron, clock.wallMs());
   if (body.timeZone != null) checkTimeZone(body.timeZone);
-  const option = newerOptionOf(body, command);
-  if (option !== null) requireFeature(registry.level, 'scheduleOptions', option);
 }
 
 /** In a request, null and false stand for a setting that the record lacks. */

@@ -1,5 +1,5 @@
 /** The steps of a snapshot schedule. */
-import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
 import {
   type Retention,
   refuseDoubtful,
@@ -95,9 +95,7 @@ async function prune(run: ScheduledRun, group: Group): Promise<void> {
     }
     run.signal.throwIfAborted();
     const ids = snapshots.map(({ id }) => id);
-    if (supports(cluster.registry.level, 'scheduleOptions'))
-      run.outcome.pruned += (await cluster.propose({ type: 'pruneSnapshots', ids, run: run.id, retention })).length;
-    else if (await cluster.propose({ type: 'pruneSnapshot', id: ids[0]!, run: run.id })) run.outcome.pruned++;
+    run.outcome.pruned += (await cluster.propose({ type: 'pruneSnapshots', ids, run: run.id, retention })).length;
   }
 }
 

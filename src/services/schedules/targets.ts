@@ -1,6 +1,6 @@
 /** Prepares and checks the targets of backup schedules. */
 
-import { ArchipelagoError, pause, requireFeature, Semaphore } from '../../base/index.ts';
+import { ArchipelagoError, pause, Semaphore } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { ScheduleTarget } from '../../registry/index.ts';
@@ -25,7 +25,6 @@ export async function prepareTarget(
   signal: AbortSignal,
 ): Promise<{ target: ScheduleTarget; uncheckedNodes: string[]; warnings: string[] }> {
   const { id, isEncrypted, warnings } = await options.backupProcesses.run('prepare', request, { signal });
-  if (isEncrypted) requireFeature(cluster.registry.level, 'scheduleOptions', 'an encrypted target');
   const target = { location: request.target.location, id, ...(isEncrypted && { encrypted: isEncrypted }) };
   const voters = options.raft.status().voters.filter((node) => node !== cluster.node);
   const checks = await Promise.allSettled(voters.map((node) => cluster.atNode(node, 'checkBackupTarget', target)));

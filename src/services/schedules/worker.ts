@@ -1,7 +1,7 @@
 /** Starts the runs that are due, and performs those that the registry records. Only the Raft leader does this. */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, type Log, pause, supports, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Log, pause, type Timer } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { JobTable } from '../../gateway/admin/job-table.ts';
@@ -103,9 +103,8 @@ export class ScheduleWorker implements LeaderWorker {
     const replan = () => this.plan(id);
     if (delayMs > 0) this.timers.set(id, clock.setTimer(Math.min(delayMs, PLAN_MS), replan));
     else {
-      const mayOmit = schedule.target !== null && supports(cluster.registry.level, 'backgroundBackups');
       const begin = nextRunMs <= wallMs ? beginRun : repeatRun;
-      this.start(schedule, () => begin(cluster, schedule, mayOmit ? 'beginAutomaticRun' : 'beginRun'));
+      this.start(schedule, () => begin(cluster, schedule, schedule.target === null ? 'beginRun' : 'beginAutomaticRun'));
     }
   }
 

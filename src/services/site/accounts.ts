@@ -3,7 +3,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { RestoredSetting } from '../../api/backups/site-state.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { REVOKED_HASH, requireFeature, supports } from '../../base/index.ts';
+import { REVOKED_HASH } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { s3KeyMaskFor } from '../../objects/control-process.ts';
 import { commandBatches, type User } from '../../registry/index.ts';
@@ -55,7 +55,6 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
   return {
     async restoreAccounts({ body: { accounts, dryRun } }) {
       await cluster.barrier();
-      requireFeature(registry.level, 'siteBackups', 'the restore of an account');
       const results: AccountResult[] = [];
       for (const account of accounts) results.push(await restoreAccount(account, dryRun));
       await cluster.barrier();
@@ -63,8 +62,6 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
     },
     async restoreUsers({ body: { name, accountId, secrets, isLast, backupAt, dryRun } }) {
       await cluster.barrier();
-      if (secrets.users.some(({ keys, addedByTenant, sso, suspension }) => keys || addedByTenant || sso || suspension))
-        requireFeature(registry.level, 'namedKeys', 'the restore of named keys and members');
       const wasReset = await wasResetSince(name, backupAt);
       const losesKeys = ({ role }: UserWithKeys) => wasReset && role !== 'operator';
       const results = secrets.users.map((user): RestoredSetting & { isReset?: boolean } => {
@@ -82,8 +79,7 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       });
       if (dryRun) return results;
       const s3Secret = await ensureS3Secret(cluster);
-      const storable = supports(registry.level, 'people') ? secrets.users : secrets.users.map(withoutPeopleFields);
-      const users = storable.map((user) => storedUserOf(user, s3Secret, losesKeys(user)));
+      const users = secrets.users.map((user) => storedUserOf(user, s3Secret, losesKeys(user)));
       const tokenSecret = secrets.tokenSecret ?? newSecret();
       // Even without users, the command checks that the name has not passed to another tenant.
       const batches = users.length === 0 ? [[]] : commandBatches(users);
@@ -102,13 +98,6 @@ export function storedUserOf({ sso, ...user }: SiteUser, s3Secret: string, loses
     ...(losesKeys ? withoutKeys(user) : withS3Masks(user, s3Secret)),
     ...(sso && { sso: { id: newLinkId(), ...sso } }),
   };
-}
-
-/** The next sign-in returns the profile. */
-function withoutPeopleFields({ hiddenShares: _hidden, ...user }: SiteUser): SiteUser {
-  if (user.sso === undefined) return user;
-  const { profile: _profile, ...sso } = user.sso;
-  return { ...user, sso };
 }
 
 function withoutKeys({ s3SecretKey: _secret, keys: _keys, ...user }: UserWithKeys): User {

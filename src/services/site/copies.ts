@@ -1,7 +1,7 @@
 /** The handlers for what earlier restores have left. */
 import type { RestoredSetting } from '../../api/backups/site-state.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, REPLACED_LABEL, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, REPLACED_LABEL } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { saveBackup } from '../../cluster/revocations.ts';
 import { type AccountCopy, commandBatches, digestOfUsers, type Registry, type User } from '../../registry/index.ts';
@@ -112,7 +112,6 @@ const stateOf = (replaces: boolean, dryRun: boolean) => (!replaces ? 'conflict' 
 
 async function setAsideCopy(cluster: ClusterAccess, { id, name, successor }: Input<'setAsideCopy'>['body']) {
   const record = await cluster.find(`id:${id}`);
-  requireFeature(cluster.registry.level, 'restoredCopies', '--replace-older');
   if (record.restoredFrom === undefined)
     throw new ArchipelagoError('invalid-argument', `${record.kind} '${record.name}' was not restored from a backup`);
   if (record.kind === 'volume') return { name: (await setAside(cluster, record, name, successor)).name };

@@ -2,14 +2,7 @@
 
 import { MAX_SITE_BATCH, type SiteState } from '../../api/backups/site-state.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import {
-  ACCOUNT_LABEL,
-  ArchipelagoError,
-  collect,
-  requireFeature,
-  type VolumeId,
-  withTimeout,
-} from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, collect, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { findKey, type IndexCaller, s3KeysOf, storedAccounts, type UserKey } from '../../objects/control-process.ts';
 import {
@@ -78,7 +71,6 @@ export function descriptionHandlers(cluster: ClusterAccess, { config, files }: A
 async function scopeOf(cluster: ClusterAccess, scheduleId: string | undefined): Promise<Schedule | null> {
   const { registry } = cluster;
   await cluster.barrier();
-  requireFeature(registry.level, 'siteBackups', 'a catalog');
   // The catalog would record the volumes that the registry lacks as removed.
   if (registry.awaitsAdoption)
     throw new ArchipelagoError('conflict', 'the site cannot be backed up, because its recovery is not finished', {

@@ -4,7 +4,7 @@ import type { RestoredSetting, SiteState } from '../../api/backups/site-state.ts
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { MAX_RETENTION_MS } from '../../api/volumes/trash.ts';
 import { parseLocation } from '../../backup/target/location.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { MasterKey } from '../../crypto/master-key.ts';
 import { scheduleDefinition, type Token } from '../../registry/index.ts';
@@ -21,7 +21,6 @@ export function settingHandlers(cluster: ClusterAccess, backups: BackupProcesses
   return {
     async beginSiteRestore({ body: { clusterId, schedules, trashRetentionMs, key, dryRun } }) {
       await cluster.barrier();
-      requireFeature(registry.level, 'siteBackups', 'a site restore');
       const master = key === undefined ? null : MasterKey.parse(Buffer.from(key));
       const scheduleIds = schedules
         .filter(({ scheduleId, paused }) => !paused && !registry.schedules.has(scheduleId))

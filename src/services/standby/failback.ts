@@ -1,6 +1,5 @@
 /** In a failback, the schedules that the other site has superseded cover the current volumes again. */
 import { type PromotionMark, scheduleKeyOf } from '../../backup/standby-marks.ts';
-import { supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   isReplaced,
@@ -37,8 +36,7 @@ export async function noticeMarks(cluster: ClusterAccess, { clusterId, targetId,
   const promotions = marks
     .filter((mark) => mayBeReversed(mark) && !registry.promotions.has(mark.id))
     .map(({ id, clusterId }) => ({ id, clusterId, isAccepted: false }));
-  if (promotions.length > 0 && supports(registry.level, 'knownPromotions'))
-    await cluster.propose({ type: 'rememberPromotions', promotions });
+  if (promotions.length > 0) await cluster.propose({ type: 'rememberPromotions', promotions });
 }
 
 /** The other site may back up to another target than the one that has its promotion. An unreachable one is skipped. */

@@ -16,7 +16,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, pause, SerialQueue, supports } from '../../base/index.ts';
+import { ArchipelagoError, pause, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import { doubtOf, partialsOf, type ReplicaRecord, replicasOf, type Standby } from '../../registry/index.ts';
@@ -165,7 +165,6 @@ export class FollowerHost {
     const all = registry.replicas();
     const replicas = replicasOf(all, this.standby).map(stateOf);
     const partials = partialsOf(all, this.standby).map(stateOf);
-    const takesCheckpoints = supports(registry.level, 'standbyProgress');
     this.hadReplicas = replicas.length > 0;
     const noticed = [...registry.schedules.values()].flatMap(({ promotions = [] }) => promotions);
     const promotions = [...noticed, ...registry.promotions.values()];
@@ -175,7 +174,6 @@ export class FollowerHost {
       isStopped: this.isStopped,
       replicas,
       partials,
-      takesCheckpoints,
       acceptedPromotionIds,
       ownScheduleNames: Array.from(registry.schedules.values(), ({ name }) => name),
     };
@@ -206,8 +204,7 @@ export class FollowerHost {
       isRecorded: report.isRecorded === true,
     };
     const updatedPass = Math.max(current.backlog?.updatedPass ?? 0, report.updatedPass ?? 0);
-    const backlog = supports(cluster.registry.level, 'standbyProgress') &&
-      report.late && { ...report.late, updatedPass };
+    const backlog = report.late && { ...report.late, updatedPass };
     const hasNews =
       isNewRun ||
       (current.clusterId === null && fields.clusterId !== null) ||

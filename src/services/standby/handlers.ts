@@ -4,7 +4,7 @@ import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { startJob } from '../../api/jobs/job.ts';
 import { MAX_DRILL_VOLUMES } from '../../api/standby.ts';
-import { ArchipelagoError, DRILL_LABEL, pause, requireFeature, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, DRILL_LABEL, pause, retryUntil } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
@@ -30,9 +30,9 @@ export function standbyHandlers(cluster: ClusterAccess, options: Options) {
     async followStandby({ body }, { signal }) {
       const warnings = await follow(cluster, options, body, signal);
       await cluster.barrier();
-      const { standby, level } = cluster.registry;
+      const { standby } = cluster.registry;
       const { bytesPerSecond } = body;
-      if (bytesPerSecond !== undefined && standby !== null && supports(level, 'standbyProgress')) {
+      if (bytesPerSecond !== undefined && standby !== null) {
         await cluster.propose({ type: 'limitStandby', standbyId: standby.standbyId, bytesPerSecond });
         await cluster.barrier();
       }
@@ -60,8 +60,6 @@ async function follow(
 ) {
   const { schedule, key, cluster: wanted } = body;
   await cluster.barrier();
-  requireFeature(cluster.registry.level, 'standby', 'a standby');
-  if (body.bytesPerSecond) requireFeature(cluster.registry.level, 'standbyProgress', 'a bandwidth limit for a standby');
   const request = { target: { ...targetAt(body.target), key }, mustExist: true, mayBeFull: true };
   const { target, uncheckedNodes, warnings } = await prepareTarget(cluster, options, request, signal);
   if (uncheckedNodes.length > 0) warnings.push(`the target was not checked from ${uncheckedNodes.join(', ')}`);

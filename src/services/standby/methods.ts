@@ -38,8 +38,6 @@ export interface PassState {
   /** The replicas that are not retired, in the order of their ids. */
   readonly replicas: readonly ReplicaState[];
   readonly partials: readonly ReplicaState[];
-  /** False below the feature level of partial replicas. */
-  readonly takesCheckpoints: boolean;
   /** The promotions that a failback has reversed. */
   readonly acceptedPromotionIds: readonly string[];
   readonly ownScheduleNames: readonly string[];

@@ -11,7 +11,6 @@ import {
   CLAIM_LABEL,
   forEachBounded,
   GANETI_LABEL,
-  supports,
   withSuffix,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -217,9 +216,7 @@ class Promoter {
       accountId,
       restoredFrom: { clusterId, id: volumeId, backup },
       lostAt: null,
-      ...(supports(cluster.registry.level, 'restoredCopies') && {
-        restoredState: { snapshotAt: replica.snapshotAt, root, sizeBytes, isPromoted: true },
-      }),
+      restoredState: { snapshotAt: replica.snapshotAt, root, sizeBytes, isPromoted: true },
     };
     const created = await giveName(cluster, { name: settings.name, force: request.force }, () =>
       cluster.propose({ type: 'promoteReplica', standbyId: this.standby.standbyId, volume }),

@@ -48,7 +48,7 @@ function maySeed(record: VolumeRecord): boolean {
 function handlesOf(registry: Registry, record: VolumeRecord, clusterId: string): string[] {
   const { replica, lineage, id } = record;
   if (replica === undefined) return toHandles(clusterId, [String(id), ...lineageOf(registry, record)]);
-  // Below feature level 7, a replica has only its oldest ancestor.
+  // A replica record without a lineage has only its oldest ancestor.
   const known = lineage?.handles.length ? lineage.handles : [replica.volumeId, replica.family];
   return toHandles(replica.clusterId, [replica.volumeId, ...known]);
 }

@@ -1,5 +1,5 @@
 /** The volumes that a promotion replaces. They keep their data, under another name. */
-import { FIRST_VOLUME, supports, type VolumeId, withSuffix } from '../../base/index.ts';
+import { FIRST_VOLUME, type VolumeId, withSuffix } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, type Registry, type ReplicaRecord, type VolumeRecord } from '../../registry/index.ts';
 import { successorOf, yieldsTo } from './successors.ts';
@@ -54,7 +54,7 @@ function findPredecessor(registry: Registry, record: ReplicaRecord, clusterId: s
 /** A predecessor in the trash keeps its id, so `trash restore` would let old definitions write to it again. */
 export async function markTrashedPredecessor(cluster: ClusterAccess, record: ReplicaRecord, clusterId: string) {
   const old = findPredecessor(cluster.registry, record, clusterId);
-  if (!old?.trashed || old.replaced || !supports(cluster.registry.level, 'replacedVolumes')) return;
+  if (!old?.trashed || old.replaced) return;
   const replacement = { successor: record.replica.settings.name, replacedAt: cluster.now() };
   await cluster.propose({ type: 'markReplaced', id: old.id, replacement });
 }

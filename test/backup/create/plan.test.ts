@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import type { AdminClient } from '../../../src/api/client/client.ts';
-import { type ChunkPlan, planBackup } from '../../../src/backup/create/plan.ts';
+import { planBackup } from '../../../src/backup/create/plan.ts';
 import { encodeManifest, type Header } from '../../../src/backup/manifest.ts';
 import { MAX_CHUNKS } from '../../../src/backup/table.ts';
 import { sha256 } from '../../../src/backup/target/format.ts';
@@ -14,6 +14,7 @@ const MIB = 1024 ** 2;
 const HEADER: Header = { ...sourceOf(Buffer.alloc(0)).header, size: 5 * MIB, chunkSize: MIB, dataBytes: 0 };
 const BASE = {
   backup: HEADER.id,
+  uri: '',
   snapshot: { id: HEADER.snapshotId, root: HEADER.snapshotRoot, createdAt: HEADER.snapshotAt },
 };
 const DAMAGED = { ...BASE, backup: 'd'.repeat(16) };
@@ -43,8 +44,12 @@ async function plan({ base, session, extents = [] }: Case) {
   const context = { ...contextOf(files.connect()), client: { request } as unknown as AdminClient };
   const warnings: string[] = [];
   const begun = sessionOf(3, { size: HEADER.size, bases: [BASE], ...session });
-  const result = (await planBackup(begun, context, warnings)) as ChunkPlan;
-  return { ...result, unchanged: [...result.unchanged.keys()], warnings };
+  const { index, candidates, baseExport: _, ...result } = await planBackup(begun, context, warnings);
+  const { forced, touched, dropped } = candidates.at(0);
+  const changed = [...forced.union(touched)].sort();
+  const isInherited = (chunk: number) => chunk * MIB < begun.size && !changed.includes(chunk) && !dropped.has(chunk);
+  const unchanged = [...index.tables.values()].flatMap((chunks) => [...chunks.keys()]).filter(isInherited);
+  return { ...result, unchanged, changed, warnings };
 }
 
 const resize = (from: number, to: number, blockSize = MIB / 4): Case => ({
@@ -58,7 +63,7 @@ it.each<[string, Case, number[], number[]]>([
   ['a write across two chunks', { extents: [['data', 2.75, 3.25]] }, [0, 1, 4], [2, 3]],
   ['a discard of one chunk', { extents: [['zero', 1, 2]] }, [0, 2, 4], []],
   ['a discard that starts and ends within chunks', { extents: [['zero', 0.5, 2.5]] }, [4], [0, 2]],
-  ['a discard within a hole', { extents: [['zero', 3.25, 3.5]] }, [0, 1, 2, 4], []],
+  ['a discard within a hole', { extents: [['zero', 3.25, 3.5]] }, [0, 1, 2, 4], [3]],
   ['a discard of a short last chunk', { ...resize(4.5, 4.5), extents: [['zero', 4, 4.5]] }, [0, 1, 2], []],
   ['a shrink to the end of a chunk', resize(5, 2), [0, 1], []],
   ['a shrink into a chunk', resize(5, 1.5, 4 * MIB), [0], [1]],

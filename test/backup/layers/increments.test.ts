@@ -93,15 +93,10 @@ it('brings a restored volume up to date with little more than the changed pages'
   }
 });
 
-it('keeps version 1 below level 6 and for a small table, and builds layers on such a base', async () => {
+it('keeps version 1 for a small table, and builds layers on such a base', async () => {
   const site = startSite(8 * MIB);
   await site.disk.write(0, freshData(4 * MIB));
   expect(versionOf(site, (await site.backUp()).id)).toBe(1);
-  site.usesLayers = undefined;
-  await site.disk.write(4 * MIB, freshData(4 * MIB));
-  await site.disk.write(0, freshData(PAGE_BYTES));
-  expect(versionOf(site, (await site.backUp()).id)).toBe(1);
-  site.usesLayers = true;
   await site.disk.write(0, freshData(PAGE_BYTES));
   const layered = await site.backUp();
   expect([versionOf(site, layered.id), layered.readBytes]).toEqual([2, PAGE_BYTES]);

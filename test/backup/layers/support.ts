@@ -1,4 +1,4 @@
-/** Backups at level 6 of a sparse disk in memory, which may be huge. */
+/** Backups of a sparse disk in memory, which may be huge. */
 import { createCipheriv, hash } from 'node:crypto';
 import { onTestFinished, vi } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
@@ -113,7 +113,7 @@ export function startSite(sizeBytes: number) {
     beginBackup({ body: { volume } }: { body: { volume: string } }) {
       const id = snapshots.push(disk.clone()) - 1;
       exports.set(`snapshot ${id}`, snapshots[id]!);
-      session = sessionOf(id, { size: disk.sizeBytes, bases, uri: `snapshot ${id}`, usesLayers: site.usesLayers });
+      session = sessionOf(id, { size: disk.sizeBytes, bases, uri: `snapshot ${id}` });
       return { ...session, snapshotName: /@(?!archipelago-backup-)/.test(volume) ? volume : null };
     },
     backupExtents: ({ query }: { query: { base?: string } }) => diff(snapshots[Number(query.base)], snapshots.at(-1)!),
@@ -165,7 +165,6 @@ export function startSite(sizeBytes: number) {
 
   const site = {
     ...{ disk, snapshots, damage, requests, newContext, newVolume, files: memory.files },
-    usesLayers: true as true | undefined,
     beforeWrite: undefined as ((key: string) => Promise<unknown> | undefined) | undefined,
     async backUp(options: Partial<BackupRequest> = {}) {
       const backup = await createBackup({ volume: 'disk', ...options }, newContext());

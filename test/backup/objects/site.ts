@@ -201,7 +201,6 @@ export class Site extends DamagedIndex {
       blockStore,
       clock,
       hasIndex: true,
-      linksMoves: true,
       generations: new GatewayGenerations(index, clock, silentLog),
       confirmTenant,
       onData: ignore,

@@ -19,13 +19,9 @@ const WARNINGS = [/'reduced', 'revoked' was revoked/, /'kept', 'reduced' returns
   expect.stringMatching(text),
 );
 
-function contextOf(
-  site: ReturnType<typeof siteTarget>,
-  responses: Record<string, (input: never) => unknown>,
-  level = 6,
-) {
+function contextOf(site: ReturnType<typeof siteTarget>, responses: Record<string, (input: never) => unknown>) {
   const request = async (name: string, input: never) =>
-    responses[name]?.(input) ?? { level, clusterId: 'c', startedAt: at(9), settings: [] };
+    responses[name]?.(input) ?? { clusterId: 'c', startedAt: at(9), settings: [] };
   return { ...site.context, client: { request } } as never;
 }
 
@@ -70,21 +66,21 @@ it.each(['a later backup', 'the original', 'its restored counterpart', 'the tras
   },
 );
 
-it.each<[backup: number | undefined, cluster: number, isReserved: boolean, SiteRestoreRequest, boolean]>([
-  [6, 6, false, {}, false],
-  [undefined, 6, false, {}, true],
-  [6, 5, false, {}, true],
-  [5, 5, true, {}, false],
-  [5, 5, false, { withRevokedAccess: true }, false],
+it.each<[backup: number | undefined, isReserved: boolean, SiteRestoreRequest, boolean]>([
+  [6, false, {}, false],
+  [undefined, false, {}, true],
+  [5, false, {}, true],
+  [5, true, {}, false],
+  [5, false, { withRevokedAccess: true }, false],
 ])(
-  'with a backup of level %s, a cluster of level %d, reserved: %s and %j, missing grants count as revoked: %s',
-  async (level, clusterLevel, isReserved, options, keepsRevocations) => {
+  'with a backup of level %s, reserved: %s and %j, missing grants count as revoked: %s',
+  async (level, isReserved, options, keepsRevocations) => {
     const site = siteTarget();
     const accounts = [{ name: 'demo', accountId: idOf(1) }];
     await site.run(1, { accounts, objects: { at: at(1), level, parts: [], accounts } });
     const responses = { restoreAccounts: () => [{ ...accounts[0], isReserved }], listUsers: () => [] };
     const restore = vi.spyOn(objects, 'restoreObjects').mockResolvedValue(null as never);
-    await restoreSite({ path: '/demo/box', withAccess: true, ...options }, contextOf(site, responses, clusterLevel));
+    await restoreSite({ path: '/demo/box', withAccess: true, ...options }, contextOf(site, responses));
     expect(restore.mock.lastCall![0].accounts.get('demo')).toMatchObject({ keepsRevocations });
   },
 );

@@ -32,9 +32,7 @@ const user = (name: string, fields: Partial<SiteUser> = {}): SiteUser => ({
 
 function contextOf(site: ReturnType<typeof siteTarget>, send: (name: 'restoreUsers', input: never) => unknown) {
   const request = async (name: string, input: never) =>
-    name === 'clusterStatus' || name === 'whoAmI'
-      ? { level: LATEST_LEVEL, clusterId: 'c' }
-      : send(name as 'restoreUsers', input);
+    name === 'whoAmI' ? { clusterId: 'c' } : send(name as 'restoreUsers', input);
   return { ...site.context, client: { request } } as never;
 }
 

@@ -5,7 +5,6 @@ import * as objects from '../../../src/backup/objects/restore.ts';
 import * as contents from '../../../src/backup/site/contents.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { selectBackup } from '../../../src/backup/volumes/selection.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { history } from './history.ts';
 import { at, idOf, volume } from './support.ts';
 
@@ -122,7 +121,7 @@ it.each([
     restoreAccounts: accounts,
     listUsers: [{ account: 'demo', user: 'kid', keyChangedAt: at(2) }],
   };
-  const request = async (name: string) => responses[name] ?? { level: LATEST_LEVEL, clusterId: 'c' };
+  const request = async (name: string) => responses[name] ?? { clusterId: 'c' };
   const restore = vi.spyOn(objects, 'restoreObjects').mockResolvedValue(null as never);
   onTestFinished(() => restore.mockRestore());
   await restoreSite({ path: '/demo/box', withAccess: true }, { ...site.context, client: { request } } as never);
@@ -151,7 +150,7 @@ it('restores the accounts before their data, and the keys after it', async () =>
   };
   const request = async (name: string) => {
     if (/restore/i.test(name)) steps.push(name);
-    return responses[name] ?? { level: LATEST_LEVEL, clusterId: 'new', startedAt: at(2), settings: [] };
+    return responses[name] ?? { clusterId: 'new', startedAt: at(2), settings: [] };
   };
   const restore = vi.spyOn(objects, 'restoreObjects').mockImplementation(async () => void steps.push('data') as never);
   onTestFinished(() => restore.mockRestore());

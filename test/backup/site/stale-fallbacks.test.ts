@@ -3,14 +3,13 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { runSiteRestore } from '../../../src/gateway/cli/backup/restore-site.ts';
 import * as runner from '../../../src/gateway/cli/backup/runner.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { history } from './history.ts';
 import { idOf, volume } from './support.ts';
 
 /** Plans the restore of the group in its own cluster, which still has the volumes `existing`. */
 function plan({ context }: ReturnType<typeof history>, options = {}, existing: number[] = []) {
   const request = async (name: string, input: { query: { after?: string } }) => {
-    if (name !== 'describeVolumes') return { level: LATEST_LEVEL, clusterId: 'c' };
+    if (name !== 'describeVolumes') return { clusterId: 'c' };
     return input.query.after ? [] : existing.map((id) => volume(id));
   };
   const scope = { all: true, labels: { vm: 'db' }, dryRun: true };

@@ -19,7 +19,7 @@ test('all users return, and only the last batch opens their account', async () =
   commit({ type: 'reserveAccount', ...account, replaces: null });
   const reserved: boolean[] = [];
   const request = async (name: string, input: never) => {
-    if (name === 'clusterStatus' || name === 'whoAmI') return { level: LATEST_LEVEL, clusterId: 'c' };
+    if (name === 'whoAmI') return { clusterId: 'c' };
     const result = await api(name as 'restoreUsers', input);
     if (name === 'restoreUsers') reserved.push(registry.account('demo')?.reserved === true);
     return result;

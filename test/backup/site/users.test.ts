@@ -1,15 +1,14 @@
 /** Suspensions and single sign-on links in the backup and the restore of a site. */
 import { expect, test, vi } from 'vitest';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { newAccountCluster } from '../../services/accounts/account-cluster.ts';
 import { idOf, siteTarget } from './support.ts';
 
 const ANNA = { account: 'demo', user: 'anna' };
 const PERSON = { issuer: 'https://login.example.org', subject: 'x', displayName: null };
 
-async function setUp(level: number = LATEST_LEVEL) {
-  const [lost, rebuilt] = [await newAccountCluster(), await newAccountCluster(level)];
+async function setUp() {
+  const [lost, rebuilt] = [await newAccountCluster(), await newAccountCluster()];
   await lost.addUser('demo:anna');
   await lost.addUser('demo:carl', { member: true });
   await lost.admin.request('linkUser', { ...ANNA, body: PERSON });
@@ -18,9 +17,7 @@ async function setUp(level: number = LATEST_LEVEL) {
   const site = siteTarget();
   vi.spyOn(site.context.target, 'isEncrypted', 'get').mockReturnValue(true);
   const request = async (name: string, input: never) =>
-    name === 'clusterStatus' || name === 'whoAmI'
-      ? { level, clusterId: 'c' }
-      : rebuilt.admin.request(name as 'restoreUsers', input);
+    name === 'whoAmI' ? { clusterId: 'c' } : rebuilt.admin.request(name as 'restoreUsers', input);
   return {
     lost,
     rebuilt,
@@ -34,7 +31,7 @@ async function setUp(level: number = LATEST_LEVEL) {
   };
 }
 
-test('a suspended user returns suspended, and is not in the list that version 0.5.0 restores', async () => {
+test('a suspended user returns suspended, from a list of its own', async () => {
   const { lost, rebuilt, change, backUp, restore } = await setUp();
   await change('suspendUser');
   expect((await backUp(1)).users).toEqual([]);
@@ -65,11 +62,8 @@ test('a person who has another user by now keeps it, and the restore reports tha
   expect(rebuilt.registry.users().filter(({ sso }) => sso)).toMatchObject([{ name: 'bob' }]);
 });
 
-test.each([
-  [7, ['anna2@example.org', ['a'.repeat(16)]]],
-  [6, [undefined, undefined]],
-])('at level %i, an earlier run restores the latest address and hidden shares as %j', async (level, expected) => {
-  const { lost, rebuilt, backUp, restore } = await setUp(level);
+test('an earlier run restores the latest address and hidden shares', async () => {
+  const { lost, rebuilt, backUp, restore } = await setUp();
   const anna = { account: 'demo', name: 'anna' };
   const linkId = lost.registry.user('demo', 'anna')!.sso!.id;
   await lost.access.propose({ type: 'hideShare', ...anna, shareId: 'a'.repeat(16), isHidden: true });
@@ -80,5 +74,5 @@ test.each([
   }
   await restore();
   const { sso, hiddenShares } = rebuilt.registry.user('demo', 'anna')!;
-  expect([sso!.profile?.address, hiddenShares]).toEqual(expected);
+  expect([sso!.profile?.address, hiddenShares]).toEqual(['anna2@example.org', ['a'.repeat(16)]]);
 });

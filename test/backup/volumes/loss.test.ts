@@ -21,7 +21,7 @@ it('restores the rest, and joins adjacent lost chunks', async () => {
     { offset: BLOCK_BYTES, length: 2 * BLOCK_BYTES },
     { offset: 4 * BLOCK_BYTES, length: BLOCK_BYTES },
   ]);
-  expect(imageOf(1, 0, 0, 4, 0).equals(routes.finishImport()!.bytes)).toBe(true);
+  expect(imageOf(1, 0, 0, 4, 0).equals(routes.publishRestore()[0]!.bytes)).toBe(true);
 });
 
 it.each(['unmounted', 'unavailable'])('accepts nothing from a target that becomes %s', async (fault) => {
@@ -33,5 +33,5 @@ it.each(['unmounted', 'unavailable'])('accepts nothing from a target that become
     return read(key, maxBytes);
   };
   await expect(restore()).rejects.toBeInstanceOf(ArchipelagoError);
-  expect(calls).not.toContain('finishImport');
+  expect(calls).not.toContain('publishRestore');
 });

@@ -6,7 +6,7 @@ import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { Time } from '../../../chaos/sim/model/cluster/time.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { BACKUP_BASE_LABEL, BACKUP_SESSION_LABEL, backupSnapshotName, type VolumeId } from '../../../src/base/index.ts';
-import { versionOf } from '../../../src/registry/levels.ts';
+import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { BackupSweeper, removeIfUnused } from '../../../src/services/backups/sweeper.ts';
 import { id, life, NOON, ownedDisk } from '../../registry/harness.ts';
 
@@ -19,7 +19,9 @@ const sessionAt = (node: string) => ({ [BACKUP_SESSION_LABEL]: node });
 function setUp() {
   const harness = ownedDisk();
   const { registry } = harness;
-  harness.do({ type: 'raiseLevel', level: 4 });
+  for (const node of ['a', 'b']) harness.startNode(node, { version: versionOf(LATEST_LEVEL) });
+  harness.acquire(DISK, 'a');
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const time = new Time();
   const { clock } = new Host('a', time.scheduler, 1, () => undefined);
   const cluster = fakeClusterAccess({
@@ -80,8 +82,6 @@ it.each([true, false])('removes only the bases together with their volume (leade
 it.each([true, false])('keeps the base of a volume in the trash only if it is replaced (%s)', async (isReplaced) => {
   const { harness, take, leftAfter } = setUp();
   const base = take(BASE);
-  for (const node of ['a', 'b']) harness.startNode(node, { version: versionOf(7) });
-  for (const level of [5, 6, 7]) harness.do({ type: 'raiseLevel', level });
   if (isReplaced) harness.do({ type: 'markReplaced', id: DISK, replacement: { successor: 'new', replacedAt: NOON } });
   const removal = { removedAt: NOON, retentionMs: 1, blocks: null, isDrained: false };
   harness.do({ type: 'trash', id: DISK, epoch: harness.volume(DISK).epoch, ...removal });

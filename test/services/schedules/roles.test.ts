@@ -2,8 +2,7 @@ import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { SOCKET_CLIENT } from '../../../src/api/roles.ts';
-import { FEATURES } from '../../../src/base/index.ts';
-import { Registry } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
 import { type ScheduleOptions, scheduleHandlers } from '../../../src/services/schedules/handlers.ts';
 import { definition } from '../../registry/harness.ts';
 
@@ -17,7 +16,7 @@ it('an operator manages snapshot schedules, but no backup schedules', async () =
     members: () => [],
     methods: () => ({}),
   });
-  await cluster.propose({ type: 'raiseLevel', level: FEATURES.scheduleOptions });
+  await cluster.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
   await cluster.propose({
     type: 'createSchedule',
     schedule: definition('backups', { target: { location: '/b', id: '1' } }),

@@ -3,14 +3,14 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, DOUBT_LABEL, FEATURES, GROUP_LABEL } from '../../../src/base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, DOUBT_LABEL, GROUP_LABEL } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 
 const labels = { tier: 'gold' };
 const SCHEDULE = { name: 's', labels, cron: '* * * * *', keep: 2 };
 const nameAt = (minute: number, volume = 'a') => `${volume}@s-19700101T000${minute}00Z`;
 
-async function setUp({ volumes = ['a'], keep = 2, level = LATEST_LEVEL as number } = {}) {
+async function setUp({ volumes = ['a'], keep = 2 } = {}) {
   const cluster = new Cluster({ collectsByItself: false });
   const { time } = cluster;
   onTestFinished(() => {
@@ -19,7 +19,7 @@ async function setUp({ volumes = ['a'], keep = 2, level = LATEST_LEVEL as number
   for (const name of ['n1', 'n2']) await time.until(cluster.start(name));
   const node = cluster.nodes.get('n2')!;
   const api = ((...call: unknown[]) => time.until(Reflect.apply(node.admin.request, null, call))) as AdminRequest;
-  await node.propose({ type: 'raiseLevel', level });
+  await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
   for (const name of volumes) await api('createVolume', { body: { name, size: 1 << 20, labels } });
   await api('createSchedule', { body: { ...SCHEDULE, keep } });
   const { registry } = cluster.log;
@@ -189,15 +189,11 @@ it('cuts long volume names at a character, and keeps them distinct', async () =>
   expect(snapshots()).toEqual([1, 2].map((id) => nameAt(1, `${'🌊'.repeat(58)}~${id}`)));
 });
 
-it('runs and prunes at level 4, and names the options that need level 5', async () => {
-  const { api, passTo, snapshots } = await setUp({ level: FEATURES.schedules });
+it('applies a changed retention and cron expression', async () => {
+  const { api, passTo, snapshots } = await setUp();
   await api('updateSchedule', { name: 's', body: { keep: 1, cron: ' *\t* * *  * ' } });
   expect((await passTo(2)).cron).toBe('* * * * *');
   expect(snapshots()).toEqual([nameAt(2)]);
-  await expect(api('updateSchedule', { name: 's', body: { keep: null } })).rejects.toThrow(/--no-keep` needs feature/);
-  const body = { ...SCHEDULE, name: 't', all: false, groupBy: null };
-  await expect(api('createSchedule', { body: { ...body, keepDaily: 1 } })).rejects.toThrow(/--keep-daily` needs/);
-  await api('createSchedule', { body });
 });
 
 it('covers all volumes, except those in the trash and the temporary ones of hosts', async () => {

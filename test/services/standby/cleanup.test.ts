@@ -14,7 +14,7 @@ import {
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { digestOfUsers } from '../../../src/registry/index.ts';
-import { versionOf } from '../../../src/registry/levels.ts';
+import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { belongsToSite } from '../../../src/services/backups/descriptions.ts';
 import { covers } from '../../../src/services/schedules/selection.ts';
 import { MIB, NOON, RegistryHarness } from '../../registry/harness.ts';
@@ -30,8 +30,8 @@ const PLANNED = { state: 'planned' };
 function standby({ isFollowing = true } = {}) {
   const harness = new RegistryHarness();
   const { registry } = harness;
-  harness.startNode('a', { version: versionOf(7) });
-  for (let level = 2; level <= 7; level++) harness.do({ type: 'raiseLevel', level });
+  harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   if (isFollowing) harness.do({ type: 'followStandby', standby: DEFINITION });
   const roots = new Map<number, PageRef>();
   const holdings = { backups: [] as string[], users: [] as string[], schedules: [] };

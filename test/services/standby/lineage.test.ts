@@ -5,7 +5,7 @@ import type { Publication } from '../../../src/api/backups/restore-sessions.ts';
 import { divergedBackups } from '../../../src/backup/history/succession.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import type { ReplicaRecord } from '../../../src/registry/index.ts';
-import { versionOf } from '../../../src/registry/levels.ts';
+import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { continueLineage, lineageOf } from '../../../src/services/backups/lineage.ts';
 import { findReplaced } from '../../../src/services/standby/replaced-volumes.ts';
 import { MIB, NOON, RegistryHarness } from '../../registry/harness.ts';
@@ -13,15 +13,15 @@ import { publicationOf, replicaOf } from '../../registry/standby/support.ts';
 
 const predecessorAt = (snapshotId: string) => ({ clusterId: 'a', id: '1', backup: snapshotId, snapshotId });
 
-function atLevel7() {
+function setUp() {
   const harness = new RegistryHarness();
-  harness.startNode('a', { version: versionOf(7) });
-  for (let level = 2; level <= 7; level++) harness.do({ type: 'raiseLevel', level });
+  harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   return harness;
 }
 
 it('gives a restored volume and its snapshots the ancestors and predecessors of its backup', async () => {
-  const harness = atLevel7();
+  const harness = setUp();
   const { registry } = harness;
   const propose = async (command: Uint8Array) => registry.apply(command, 1000, 1).result;
   const nodes = { node: 'a', members: () => ['a'], methods: () => ({}) };
@@ -40,7 +40,7 @@ it('gives a restored volume and its snapshots the ancestors and predecessors of 
 });
 
 it('does not replace a later volume that has the id of the predecessor', () => {
-  const harness = atLevel7();
+  const harness = setUp();
   const volume = harness.create('disk');
   const replacedBy = (createdAt: string) => {
     const replica = replicaOf('disk', 1);

@@ -7,7 +7,7 @@ import { CLAIM_LABEL, MOUNTED_LABEL, REPLACED_LABEL } from '../../../src/base/in
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { doubtLabel } from '../../../src/registry/index.ts';
-import { versionOf } from '../../../src/registry/levels.ts';
+import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { registryFacts } from '../../../src/services/health/registry-facts.ts';
 import { id, MIB, NOON, ownedDisk } from '../../registry/harness.ts';
 import { DEFINITION, replicaOf, STANDBY_ID as standbyId } from '../../registry/standby/support.ts';
@@ -16,11 +16,11 @@ const OLD = 'disk-replaced-abababab';
 const REFUSAL = { message: expect.stringContaining("volume 'disk' replaced it") };
 
 /** Volume 1, `disk`, has the snapshot `base`. The standby follows the volume 9 that was promoted from `sourceId`. */
-function failingBack({ level = 7, sourceId = '1' } = {}) {
+function failingBack({ sourceId = '1' } = {}) {
   const harness = ownedDisk();
   const { registry } = harness;
-  for (const node of ['a', 'b']) harness.startNode(node, { version: versionOf(level) });
-  for (let next = 2; next <= level; next++) harness.do({ type: 'raiseLevel', level: next });
+  for (const node of ['a', 'b']) harness.startNode(node, { version: versionOf(LATEST_LEVEL) });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const node = { node: 'a', livenessEpoch: registry.node('a')!.livenessEpoch };
   const labels = { vm: 'db', [CLAIM_LABEL]: 'shop/db' };
   harness.do({ type: 'label', id: id(1), labels });
@@ -177,13 +177,15 @@ it('explains why the successor cannot be reverted to a snapshot from before', as
   await expect(revert()).rejects.toThrow('it belongs to the removed volume id:1');
 });
 
-it.each([6, 7])('warns of a client only while the old volume is writable, at level %i', async (level) => {
-  const { harness, node, promote, accept, addClient, findings } = failingBack({ level });
-  expect(await promote()).toMatchObject({ ok: true, replacedVolumes: [{ writable: level === 6 }] });
+it.each([true, false])('warns of a client only while the old volume is writable: %s', async (isWritable) => {
+  const { harness, node, promote, accept, addClient, findings } = failingBack();
+  expect(await promote()).toMatchObject({ ok: true, replacedVolumes: [{ writable: false }] });
+  // A volume that 0.6.0 has replaced has only the label.
+  if (isWritable) harness.do({ type: 'markReplaced', id: id(1), replacement: null });
   harness.do({ type: 'noteClients', ...node, attached: [], detached: [id(1)] });
   expect(findings()).toEqual([]);
   addClient();
-  expect(findings()).toEqual(level === 6 ? ['replaced-volume-in-use'] : []);
+  expect(findings()).toEqual(isWritable ? ['replaced-volume-in-use'] : []);
   await accept();
   expect(findings()).toEqual([]);
 });

@@ -8,7 +8,7 @@ import { equalsBackup } from '../../source-damage.ts';
 export interface BaseExport {
   readonly header: Header;
   readonly snapshotId: string;
-  readonly uri: string | undefined;
+  readonly uri: string;
 }
 
 export class BaseSnapshot {
@@ -37,7 +37,7 @@ export class BaseSnapshot {
 
   private async connect(): Promise<NbdClient | null> {
     const { client, signal } = this.context;
-    if (this.base?.uri === undefined) return null;
+    if (this.base === null) return null;
     const { header, snapshotId, uri } = this.base;
     return equalsBackup(header, await readDamage(client, snapshotId, signal))
       ? NbdClient.connect(uri, { signal })

@@ -30,10 +30,9 @@ export function parseParallel(text: string | undefined): number | undefined {
 }
 
 function report({ run, backups, objects, readBytes, transferredBytes, failures, omitted }: SiteBackup): string {
-  const counts = { snapshot: run?.snapshots, account: run?.accounts, object: objects?.objects };
+  const counts = { snapshot: run.snapshots, account: run.accounts, object: objects?.objects };
   const others = Object.entries(counts).flatMap(([noun, count]) => (count ? plural(count, noun) : []));
-  const start =
-    run === null ? 'Backed up' : `Created ${failures.length > 0 ? 'the incomplete ' : ''}run ${run.id} with`;
+  const start = `Created ${failures.length > 0 ? 'the incomplete ' : ''}run ${run.id} with`;
   return [
     `${start} ${[plural(backups.length, 'volume'), ...others].join(', ')}: ` +
       `read ${formatSize(readBytes)}, sent ${formatSize(transferredBytes)}.`,

@@ -79,7 +79,7 @@ export function settingOptions(command: 'create' | 'update'): Option[] {
   ];
 }
 
-/** Returns only the given settings, because a node before 0.5.0 refuses the fields that it lacks. */
+/** Returns only the given settings, so that an update leaves the others unchanged. */
 export function parseSettings(options: SettingOptions): ScheduleUpdate {
   const { label, all, cron } = options;
   const settings = SETTINGS.flatMap((setting) => {

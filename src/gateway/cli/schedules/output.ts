@@ -1,4 +1,4 @@
-/** Schedules as text. A node before 0.5.0 sends neither a forecast nor the newer settings. */
+/** Schedules as text. */
 
 import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
 import { describeNoncurrentVersions } from '../../../api/text/noncurrent-versions.ts';
@@ -51,9 +51,9 @@ export function scheduleSheet(view: ScheduleDetails, volumes: readonly string[])
     volumes: volumes.slice(0, MAX_NAMED_VOLUMES).join(', ') + more || 'none',
     'group by': view.groupBy,
     cron: `${view.cron} (${view.timeZone ?? 'UTC'})`,
-    runs: forecast && describeInterval(forecast),
+    runs: describeInterval(forecast),
     keep: `${describeRetention(view)} of each volume${view.pruningSuspended ? suspended : ''}`,
-    'span kept': forecast && describeSpan(forecast),
+    'span kept': describeSpan(forecast),
     ...backupRows(view),
     created: formatTime(view.createdAt),
     'last run': lastRun === null ? 'never' : `${formatTime(lastRun.finishedAt)}: ${outcome}`,
@@ -87,8 +87,7 @@ export function forecastText(view: ScheduleDetails, which: 'first' | 'next'): st
   const { forecast, paused, name } = view;
   const start = paused
     ? `It is paused until \`archipelago schedule resume ${name}\`.`
-    : `The ${which} run is at ${formatTime(forecast?.nextRuns[0] ?? view.nextRunAt)}.`;
-  if (forecast === undefined) return start;
+    : `The ${which} run is at ${formatTime(forecast.nextRuns[0] ?? view.nextRunAt)}.`;
   const hasSeconds = view.cron.split(/\s+/).length === 6;
   return `${start}\n\n${sheetOf({
     runs: describeInterval(forecast) + (hasSeconds ? ' (the first of six fields is the second)' : ''),
@@ -144,7 +143,7 @@ function sheetOf(rows: Record<string, string | number | null | undefined>): stri
   return sheet(Object.entries(rows).flatMap(([key, value]) => (value ? [[key, String(value)]] : [])));
 }
 
-const nextRunsOf = (view: ScheduleDetails) => view.forecast?.nextRuns.map((time) => zonedTime(time, view)) ?? [];
+const nextRunsOf = (view: ScheduleDetails) => view.forecast.nextRuns.map((time) => zonedTime(time, view));
 
 /** Returns 2026-01-31T02:30:00+02:00. */
 function zonedTime(time: string, { timeZone }: ScheduleView): string {

@@ -1,11 +1,10 @@
 /** `archipelago schedule …`: periodic snapshots and backups. */
 
 import { type Command, Option } from 'commander';
-import type { AdminRequest } from '../../../api/client/client.ts';
 import { listInPages } from '../../../api/client/pages.ts';
 import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
-import { KEEP_RULES, newerOptionOf, nounOf } from '../../../api/text/schedules.ts';
-import { ArchipelagoError, pause, plural, requireFeature, retryUntil } from '../../../base/index.ts';
+import { KEEP_RULES, nounOf } from '../../../api/text/schedules.ts';
+import { ArchipelagoError, pause, plural, retryUntil } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
 import { connectWithTarget, keyFileOption, keyOf } from '../backup/options.ts';
 import { listFiltered } from '../filtered-lists.ts';
@@ -36,10 +35,9 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   addLeaf(group, session, {
     usage: 'pause <name>',
     summary: 'Pause a schedule',
-    details: 'It neither runs nor prunes until it is resumed. Requires feature level 5.',
+    details: 'It neither runs nor prunes until it is resumed.',
     examples: ['schedule pause nightly'],
     async run({ args, api }) {
-      await requireOptions(api, '`schedule pause`');
       const view = await api('pauseSchedule', { name: args[0]! });
       return { json: view, text: `Paused schedule '${view.name}'. It neither runs nor prunes until it is resumed.` };
     },
@@ -51,7 +49,6 @@ export function addScheduleCommands(program: Command, session: CliSession): void
     options: [new Option('--force', 'resume although another cluster has promoted its standby of this schedule')],
     examples: ['schedule resume nightly'],
     async run({ args, api, options: { force } }) {
-      await requireOptions(api, '`schedule resume`');
       const view = await api('resumeSchedule', { name: args[0]!, query: { force } });
       return { json: view, text: `Resumed schedule '${view.name}'. ${forecastText(view, 'next')}` };
     },
@@ -99,7 +96,7 @@ function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
       'Each run takes a snapshot of every such volume or, with --to, a backup. It then permanently removes those of ' +
       'this schedule that no --keep option keeps, except protected and attached snapshots. The nodes access the ' +
       'target, with the S3 credentials in their own AWS_* environment or in the file aws-credentials in their ' +
-      'directories. --label, --cron, --keep and --to require feature level 4, and the other options level 5.',
+      'directories.',
     options: [
       ...settingOptions('create'),
       keyFileOption(),
@@ -117,7 +114,6 @@ function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
         throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
       const { node, body: given } = await connectWithTarget(client, settings);
       const body = { name: args[0]!, ...given, cron: given.cron!, paused: options.paused };
-      await requireOptions(node.request, newerOptionOf(body, 'create'));
       const view = await node.request('createSchedule', { body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
       warn(view.warnings);
@@ -152,7 +148,6 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
       if (Object.keys(settings).length === 0)
         throw usageError('there is nothing to change', 'give --cron, --keep or another option');
       const { node, body } = await connectWithTarget(client, { ...settings, allowPlain: options.allowPlain });
-      await requireOptions(node.request, newerOptionOf(body, 'update'));
       const view = await node.request('updateSchedule', { name: args[0]!, body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
       warn(view.warnings);
@@ -187,16 +182,10 @@ function warnOfUnchecked(nodes: readonly string[] = []): void {
 
 const usageError = (message: string, hint: string) => new ArchipelagoError('invalid-argument', message, { hint });
 
-/** A node before 0.5.0 would report an unknown field or route, which hides the cause. */
-async function requireOptions(api: AdminRequest, subject: string | null): Promise<void> {
-  if (subject !== null) requireFeature((await api('clusterStatus')).level, 'scheduleOptions', subject);
-}
-
 /** The leader repeats a failed run by itself, so an operator who has just fixed the cause may find it running. */
 async function startRun(call: CommandContext<{ wait: boolean; failed?: true }>): Promise<ScheduleView> {
   const { api, options } = call;
   const name = call.args[0]!;
-  if (options.failed) await requireOptions(api, '`schedule run --failed`');
   const start = () => api('runSchedule', { name, query: { failed: options.failed } });
   try {
     return await start();

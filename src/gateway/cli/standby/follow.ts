@@ -20,7 +20,7 @@ export function followCommand(): LeafCommand<FollowOptions> {
     details:
       'The clusters need no connection to each other. Every voter must be able to read and write the target. The ' +
       'command returns once the cluster has recorded it. Repeat it with another --bandwidth to change the limit, or ' +
-      'with 0 to remove it. It needs feature level 6, and the limit needs level 7. See docs/guides/standby.md.',
+      'with 0 to remove it. See docs/guides/standby.md.',
     options: [
       new Option(
         '--from <target>',

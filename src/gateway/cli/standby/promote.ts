@@ -64,9 +64,9 @@ export function promoteCommand(): LeafCommand<PromoteOptions> {
 
 function catchUp({ api, asJson, options }: CommandContext<PromoteOptions>, view: StandbyView): Promise<StandbyView> {
   if (!asJson) process.stderr.write('Applying what the target has; --no-sync skips that.\n');
-  // Without a whole run, the promotion would be refused. An older node, which has no limit, refuses the query.
+  // Without a whole run, the promotion would be refused.
   const mayOmit = options.run === undefined && (view.appliedRun !== null || options.iAcceptLoss);
-  return api('syncStandby', { query: mayOmit && view.bytesPerSecond !== undefined ? { skipFirstCopies: true } : {} });
+  return api('syncStandby', { query: mayOmit ? { skipFirstCopies: true } : {} });
 }
 
 async function askToPromote(view: StandbyView): Promise<void> {

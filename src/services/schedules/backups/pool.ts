@@ -1,7 +1,7 @@
 /** The leader's side of a run's backup workers: it starts them, assigns tasks, and replaces the workers that fail. */
 import { randomBytes } from 'node:crypto';
 import { onAbort } from '../../../api/jobs/job.ts';
-import { ArchipelagoError, retryUntil, supports } from '../../../base/index.ts';
+import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
 import {
   type BackupTask,
   type BackupTasks,
@@ -372,7 +372,6 @@ function maySucceedElsewhere(outcome: TaskOutcome): boolean {
 
 /** Returns the nodes that can run a worker: those that own the most volumes first, and the leader before its equals. */
 function rankNodes({ cluster: { node: leader, registry }, work: { owners } }: PoolOptions): string[] {
-  if (!supports(registry.level, 'backupWorkers')) return [leader];
   const owned = Map.groupBy(owners, (owner) => owner);
   const score = (node: string) => 2 * (owned.get(node)?.length ?? 0) + Number(node === leader);
   return Array.from(registry.nodes(), ({ name }) => name).sort((a, b) => score(b) - score(a));

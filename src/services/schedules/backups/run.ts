@@ -8,7 +8,7 @@ import {
   pendingGroup,
   type RunExecutor,
 } from '../../../backup/site/driver.ts';
-import { ArchipelagoError, type Clock, type ErrorBody, plural, supports } from '../../../base/index.ts';
+import { ArchipelagoError, type Clock, type ErrorBody } from '../../../base/index.ts';
 import type { Maintenance, Share, Survey, Sweep } from '../../../cluster/backup-worker-methods.ts';
 import type { VolumeRecord } from '../../../registry/index.ts';
 import { nextMatchMs } from '../cron.ts';
@@ -75,7 +75,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     this.clock = cluster.clock;
     this.signal = signal;
     this.wasFull = run.repeated !== null && ranOutOfSpace(run.repeated);
-    this.sweep = sweepOf(schedule, cluster.registry.level);
+    this.sweep = sweepOf(schedule);
     if (unfinishedSweepOf(run.current) && !background.isSweeping) this.sweep &&= 'due';
     this.volumes = volumesOf(cluster.registry, schedule);
     this.bases = backupSnapshotsOf(cluster.registry, this.volumes);
@@ -157,14 +157,12 @@ class BackupRun implements RunExecutor<VolumeRecord> {
 
   private async survey(): Promise<void> {
     const { run } = this;
-    const { registry } = run.cluster;
     const survey = await this.pool.perform('survey', {});
-    const marks = supports(registry.level, 'standby') ? (survey.promotions ?? []) : [];
-    const current = await noticePromotions(run.cluster, run.schedule, marks);
+    const current = await noticePromotions(run.cluster, run.schedule, survey.promotions ?? []);
     const superseded = supersededError(current, 'cancelled');
     if (superseded !== null) throw superseded;
     this.isFollowed = survey.isFollowed === true;
-    const state = supports(registry.level, 'noncurrentVersions') && survey.noncurrentVersions;
+    const state = survey.noncurrentVersions;
     if (state) run.outcome.noncurrentVersions = { targetId: run.schedule.target!.id, state };
     else delete run.outcome.noncurrentVersions;
     const isFinished = finishedIn(survey);
@@ -173,7 +171,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     this.record([]);
     const bases = await run.retry(() => reconcileBases(run, this.bases, survey));
     this.targetKey = bases.key;
-    if (supports(registry.level, 'scheduleOptions')) run.outcome.bases = bases;
+    run.outcome.bases = bases;
   }
 
   async backUp(members: Group) {
@@ -258,7 +256,6 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   /** Returns its failures. They must not prevent the backups of volumes, or the pruning. */
   async writeCatalog(step: CatalogStep) {
     const { run, pool, targetKey } = this;
-    if (!supports(run.cluster.registry.level, 'siteBackups')) return [];
     const remedies = [...REMEDIES];
     const busyIds = this.slow.busyIds();
     const input = { targetKey, ...(busyIds.length > 0 && { busyIds }) };
@@ -274,11 +271,11 @@ class BackupRun implements RunExecutor<VolumeRecord> {
 
   private async maintain(): Promise<void> {
     const { run, background } = this;
-    const { outcome, schedule, cluster } = run;
+    const { outcome, schedule } = run;
     const sweep = background.isSweeping ? 'deferred' : this.sweep;
     const share = sweep === 'deferred' ? this.deferredShare() : shareOf(run.current);
     this.show(share === null ? 'pruning' : 'verifying and pruning');
-    if (sweep !== 'deferred' && supports(cluster.registry.level, 'backgroundBackups'))
+    if (sweep !== 'deferred')
       this.sweepDeadlineMs = this.hasStandby() ? 0 : nextMatchMs(schedule, Date.parse(run.id.startedAt));
     // The runs during an unfinished sweep have left their chunks, so it prunes even if nothing has expired.
     const mode = sweep ?? (unfinishedSweepOf(run.current) && 'due');
@@ -320,11 +317,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
       await run.retry(() => cluster.propose({ type: 'recordSweep', ...sweep }));
     }
     if (verification === null) delete outcome.verification;
-    else if (supports(cluster.registry.level, 'scheduleOptions')) outcome.verification = verification;
-    else if (verification.damagedBackups > 0) {
-      const message = `${schedule.target!.location} has ${plural(verification.damagedBackups, 'damaged backup')}`;
-      run.recordFailure(null, new ArchipelagoError('corrupt', message, { hint: 'run `archipelago backup verify`' }));
-    }
+    else outcome.verification = verification;
   }
 
   /** A new backup can inherit damage that only the verification finds. The repeat of the run repairs it. */

@@ -8,23 +8,15 @@ export const DEFAULT_VERIFY_DAYS = 30;
 
 /** Returns the share of the current run, or null if the schedule verifies nothing. */
 export function shareOf(schedule: Schedule): Share | null {
-  const { verifyDays = DEFAULT_VERIFY_DAYS, last, target, lastSuccessAt, createdAt } = schedule;
+  const { verifyDays = DEFAULT_VERIFY_DAYS, last, target, createdAt } = schedule;
   if (verifyDays === 0) return null;
   const periodMs = verifyDays * DAY_MS;
   const startedAt = latestStartOf(schedule);
   const startedMs = Date.parse(startedAt);
   const untilNextMs = nextMatchMs(schedule, startedMs) - startedMs;
   const previous = last?.verification?.targetId === target?.id ? last?.verification : undefined;
-  if (previous === undefined) {
-    // Below level 5, the registry has no cursor. The clock replaces it, and the shares overlap.
-    const hasVerified = last?.failures.every(({ volume }) => volume !== null);
-    const since = last && hasVerified ? last.startedAt : (lastSuccessAt ?? createdAt);
-    const sinceMs = Math.min(Date.parse(since), startedMs);
-    const from = (sinceMs % periodMs) / periodMs;
-    return { from, to: from + Math.min(1, (startedMs - sinceMs + untilNextMs) / periodMs) };
-  }
-  const { cursor: from, at } = previous;
-  if (at === startedAt) return { from, to: from };
+  const { cursor: from, at } = previous ?? { cursor: 0, at: last?.startedAt ?? createdAt };
+  if (previous?.at === startedAt) return { from, to: from };
   // The share covers missed runs. A cycle ends one interval early, because a chunk is read only when a run starts.
   const intervalMs = Math.max(startedMs - Date.parse(at), untilNextMs);
   return { from, to: from + (2 * intervalMs >= periodMs ? 1 : intervalMs / (periodMs - intervalMs)) };

@@ -1,5 +1,5 @@
 /** Decides which runs sweep the whole target: they look for all chunks of their backups, verify a share, and prune. */
-import { DAY_MS, supports } from '../../../base/index.ts';
+import { DAY_MS } from '../../../base/index.ts';
 import type { Maintenance, Share, Sweep } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf, type Schedule } from '../../../registry/index.ts';
 import { intervalMs, nextMatchMs } from '../cron.ts';
@@ -26,9 +26,9 @@ export function verificationOf(run: ScheduledRun, share: Share | null, { verific
 }
 
 /** Returns undefined for a schedule that never defers. A new leader gets the same result from the record. */
-export function sweepOf(schedule: Schedule, level: number): Sweep | undefined {
+export function sweepOf(schedule: Schedule): Sweep | undefined {
   const { last, verifyDays = DEFAULT_VERIFY_DAYS, createdAt, target } = schedule;
-  if (last === null || !supports(level, 'backupLayers') || !isFrequent(schedule)) return undefined;
+  if (last === null || !isFrequent(schedule)) return undefined;
   const [previousMs, startedMs] = [Date.parse(last.startedAt), Date.parse(latestStartOf(schedule))];
   // A failure may come from damage or a full target.
   if (last.failures.length > 0 || last.verification?.damagedBackups || last.bases?.targetId !== target?.id)

@@ -2,7 +2,7 @@
 import type { AdminHandlers, Input } from '../../../api/handlers.ts';
 import { type JobControl, startJob } from '../../../api/jobs/job.ts';
 import type { Cleanup } from '../../../api/standby-cleanup.ts';
-import { ArchipelagoError, requireFeature } from '../../../base/index.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import type { ClusterAccess } from '../../../cluster/cluster-access.ts';
 import type { AccountOptions } from '../../accounts/handlers.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
@@ -32,7 +32,6 @@ async function cleanUp(
 ): Promise<Cleanup> {
   const { registry } = cluster;
   await cluster.barrier();
-  requireFeature(registry.level, 'restoredCopies', 'the clean-up of a takeover');
   if (registry.awaitsAdoption)
     throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
       hint: 'run `archipelago gc adopt`',

@@ -26,7 +26,6 @@ export interface Application {
   readonly standby: Standby;
   /** Is kept up to date. */
   readonly copies: LocalCopies;
-  readonly takesCheckpoints: boolean;
   /** Receives the data of a member that is not stored yet. */
   onRemaining(member: GroupMember, bytes: number): void;
 }
@@ -106,7 +105,7 @@ async function withSnapshot(
   context: FollowerContext,
   work: (id: VolumeId) => Promise<void>,
 ): Promise<void> {
-  const { standby, copies, takesCheckpoints, mustLast } = application;
+  const { standby, copies, mustLast } = application;
   const { header, manifest, replica } = update;
   const { clock } = context;
   const inVolume = (start: Start, own: FollowerContext, fill: (hidden: HiddenVolume) => Promise<void>) =>
@@ -145,13 +144,13 @@ async function withSnapshot(
     return copyWhole({ seed: resumed, present }, partial!.copied!.offsetBytes);
   }
   return withSeed(update, copies.replicas, context, async (seed) => {
-    if (seed === null && takesCheckpoints) return copyWhole({ seed, present: null }, 0);
-    const { present, wanted } = await openDifferences(seed?.manifest ?? null, manifest, context);
+    if (seed === null) return copyWhole({ seed, present: null }, 0);
+    const { present, wanted } = await openDifferences(seed.manifest, manifest, context);
     return inVolume({ seed, present }, context, async (hidden) => {
       const startedMs = clock.nowMs();
       await hidden.fill(wanted, false);
       // Any other seed stays, so a merge would free nothing.
-      if (seed?.isSuperseded) await hidden.merge(header, Math.max(MIN_MERGE_MS, clock.nowMs() - startedMs));
+      if (seed.isSuperseded) await hidden.merge(header, Math.max(MIN_MERGE_MS, clock.nowMs() - startedMs));
     });
   });
 }

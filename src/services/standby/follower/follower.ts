@@ -105,7 +105,7 @@ export class Follower {
 
   private async follow(state: PassState): Promise<PassReport> {
     const { context, copies, transfers, requests } = this;
-    const { standby, takesCheckpoints } = state;
+    const { standby } = state;
     transfers.expectProgress();
     const isRequested = requests.isNew(standby);
     const scan = await this.watch.read(standby, isRequested);
@@ -118,7 +118,7 @@ export class Follower {
     await this.updatePins(standby, scan, due);
     const availableBytes = due.length === 0 ? null : await context.request('measureStore', {});
     const dataBytes = dataBytesOf(plan?.groups.flat() ?? []);
-    transfers.schedule({ standby, groups: due, dataBytes, availableBytes, takesCheckpoints }, isRequested);
+    transfers.schedule({ standby, groups: due, dataBytes, availableBytes }, isRequested);
     // From here on, the report shows one instant. A finished request must not come with the outcome from before it.
     const passes = requests.settle(standby, due);
     const isBusy = transfers.groups.length > 0;

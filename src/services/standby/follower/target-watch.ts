@@ -129,7 +129,10 @@ export class TargetWatch {
   }
 }
 
-/** Only after a whole run does each further backup follow a new catalog. */
+/**
+ * Only after a whole run does each further backup follow a new catalog. A catalog of a lower level comes from a primary
+ * that does not update the mark.
+ */
 function trusted(mark: string | null, plan: FollowPlan | null): string | null {
   if (plan === null || !supports(plan.catalog.level ?? 0, 'standbyProgress')) return null;
   const { view, catalogs } = plan.runs.at(-1)!;

@@ -44,7 +44,6 @@ export interface Workload {
   /** The data of all followed volumes. */
   readonly dataBytes: number;
   readonly availableBytes: number | null;
-  readonly takesCheckpoints: boolean;
 }
 
 export type TransferStatus = Pick<LateGroup, 'state' | 'doneBytes' | 'totalBytes' | 'problem' | 'retryAt'>;
@@ -213,7 +212,7 @@ export class Transfers {
     if (!this.startQueued()) this.onDrained();
   }
 
-  private async apply(transfer: Transfer, { standby, dataBytes, takesCheckpoints }: Workload): Promise<void> {
+  private async apply(transfer: Transfer, { standby, dataBytes }: Workload): Promise<void> {
     const { copies, context } = this;
     const { group, doneBytes } = transfer;
     const progressed = () => {
@@ -231,7 +230,7 @@ export class Transfers {
     if (transfer.isFirstCopy) await admit(group, copies, { dataBytes, reserve }, own);
     const onRemaining = ({ header }: GroupMember, bytes: number) =>
       doneBytes.set(header.volumeId, Math.max(0, header.dataBytes - bytes));
-    await applyGroup(group, { standby, copies, takesCheckpoints, onRemaining }, own);
+    await applyGroup(group, { standby, copies, onRemaining }, own);
   }
 
   private outstandingBytes({ group, reservedBytes }: Transfer): number {

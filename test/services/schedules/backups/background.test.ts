@@ -6,8 +6,8 @@ import { scheduleId, setUp } from './support.ts';
 const MINUTE_MS = 60_000;
 const INTACT = { chunks: 7, damagedChunks: 0, damagedBackups: 0, damagedVolumes: [] };
 
-async function frequent(settings = {}, level?: number) {
-  const site = await setUp({ cron: '* * * * *', ...settings }, level);
+async function frequent(settings = {}) {
+  const site = await setUp({ cron: '* * * * *', ...settings });
   const { workers, time, api } = site;
   return {
     ...site,
@@ -145,14 +145,6 @@ describe('a slow group', () => {
     else await node.propose({ type: change === 'pause' ? 'pauseSchedule' : 'removeSchedule', scheduleId });
     await time.pass(2000);
     expect(workers.running.size).toBe(0);
-  });
-
-  it('is awaited at level 6, whose nodes cannot read the record of a busy group', async () => {
-    const { slowDown, minutes, countOf, schedule } = await frequent({}, 6);
-    slowDown(10, 1);
-    await minutes(5);
-    expect(countOf(2)).toBe(1);
-    expect(schedule()).not.toHaveProperty('isAutomatic');
   });
 });
 

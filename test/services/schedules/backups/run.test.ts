@@ -39,12 +39,6 @@ it.each([1, 3])('repeats on other nodes what fails on one, with %i at a time', a
   expect(workers.mostInFlight).toBeLessThanOrEqual(parallel);
 });
 
-it('runs on the leader alone at level 4, and records nothing that an older node cannot read', async () => {
-  const { run, usedNodes } = await setUp({}, 4);
-  expect(await run()).toEqual({ ...SUCCESS, pruned: 0, startedAt: expect.any(String), finishedAt: expect.any(String) });
-  expect(usedNodes()).toEqual(['n1']);
-});
-
 it.each(['process', 'node', 'leader'])('backs up each volume once despite the loss of a %s', async (victim) => {
   const { cluster, kill, begin, finish, workers, backedUp, time } = await setUp({ parallel: 3 });
   await begin();

@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { DAY_MS } from '../../../../src/base/index.ts';
 import type { Schedule } from '../../../../src/registry/index.ts';
 import { shareOf } from '../../../../src/services/schedules/backups/share.ts';
@@ -7,7 +7,7 @@ import { nextMatchMs } from '../../../../src/services/schedules/cron.ts';
 const timeOf = (ms: number) => new Date(ms).toISOString();
 
 /** Returns the most days for which a chunk was not read, as seen after each run, and how often all were read. */
-function simulate(cron: string, hasCursor: boolean, isMissed = (_day: number) => false) {
+function simulate(cron: string, isMissed = (_day: number) => false) {
   let schedule = { cron, target: { id: 't' }, createdAt: timeOf(0), last: null, lastSuccessAt: null } as Schedule;
   const readMs = new Array<number>(500).fill(0);
   const result = { gapDays: 0, ageDays: 0, passes: 0 };
@@ -20,29 +20,30 @@ function simulate(cron: string, hasCursor: boolean, isMissed = (_day: number) =>
     for (let place = Math.ceil(from * 500); place < to * 500; place++) readMs[place % 500] = ms;
     result.ageDays = Math.max(result.ageDays, oldestDays());
     result.passes += to - from;
-    const verification = hasCursor && { verification: { targetId: 't', cursor: to % 1, at } };
-    schedule = { ...schedule, last: { startedAt: at, failures: [], ...verification } as never };
+    const verification = { targetId: 't', cursor: to % 1, at };
+    schedule = { ...schedule, last: { startedAt: at, verification } as never };
   }
   return result;
 }
 
-describe.each([true, false])('with a stored cursor: %s', (hasCursor) => {
-  it.each(['@daily', '@weekly', '0 2 * * 1-5', '0 0 1,20 * *'])('%s reads each chunk within 30 days', (cron) => {
-    expect(simulate(cron, hasCursor).gapDays).toBeLessThanOrEqual(30);
-  });
+it.each(['@daily', '@weekly', '0 2 * * 1-5', '0 0 1,20 * *'])('%s reads each chunk within 30 days', (cron) => {
+  expect(simulate(cron).gapDays).toBeLessThanOrEqual(30);
+});
 
-  it('the first run after an outage catches up', () => {
-    expect(simulate('@daily', hasCursor, (day) => day > 40 && day < 50).ageDays).toBeLessThanOrEqual(30);
-  });
+it('the first run after an outage catches up', () => {
+  expect(simulate('@daily', (day) => day > 40 && day < 50).ageDays).toBeLessThanOrEqual(30);
 });
 
 it('reads little more than it must', () => {
-  expect(simulate('@daily', true).passes).toBeLessThan(4.2);
+  expect(simulate('@daily').passes).toBeLessThan(4.2);
 });
 
-it('reads no more without a cursor because a volume keeps failing', () => {
-  const last = { startedAt: timeOf(40 * DAY_MS), failures: [{ volume: 'a' }] };
+it.each([
+  ['a run without a cursor', 40, undefined],
+  ['the repeat of such a run', 41, undefined],
+  ['a run with another target', 40, { targetId: 'other', cursor: 0.5, at: timeOf(40 * DAY_MS) }],
+])('begins a cycle after %s', (_, day, verification) => {
+  const last = { startedAt: timeOf(day * DAY_MS), verification };
   const times = { createdAt: timeOf(0), runningSince: timeOf(41 * DAY_MS) };
-  const { from, to } = shareOf({ cron: '@daily', target: { id: 't' }, last, ...times } as never)!;
-  expect(to - from).toBeCloseTo(2 / 30);
+  expect(shareOf({ cron: '@daily', target: { id: 't' }, last, ...times } as never)).toEqual({ from: 0, to: 1 / 29 });
 });

@@ -112,7 +112,7 @@ class FakeWorkers {
   }
 }
 
-export async function setUp(settings = {}, level: number = LATEST_LEVEL) {
+export async function setUp(settings = {}) {
   const cluster = new Cluster({ collectsByItself: false });
   const { time } = cluster;
   const workers = new FakeWorkers(cluster);
@@ -131,7 +131,7 @@ export async function setUp(settings = {}, level: number = LATEST_LEVEL) {
   for (const name of NODES) await time.until(cluster.start(name));
   const node = cluster.nodes.get('n2')!;
   const api = ((...call: unknown[]) => time.until(Reflect.apply(node.admin.request, null, call))) as AdminRequest;
-  await node.propose({ type: 'raiseLevel', level });
+  await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
   const labels = { tier: 'gold' };
   for (const name of 'abcdef') await api('createVolume', { body: { name, size: 1 << 20, labels } });
   const basics = { scheduleId, name: 's', labels, cron: '@daily', keep: 2, createdAt: new Date(0).toISOString() };

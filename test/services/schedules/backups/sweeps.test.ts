@@ -23,11 +23,7 @@ it.each<[string, Schedule, string | undefined]>([
   ['the first run to a new target', scheduleOf({ target: { id: 'new' } }), 'due'],
   ['the first run of the next day', scheduleOf({ runningSince: at(1440), verifyDays: 0 }), 'due'],
 ])('decides about %s', (_, schedule, expected) => {
-  expect(sweepOf(schedule, 6)).toBe(expected);
-});
-
-it('defers nothing below level 6', () => {
-  expect(sweepOf(scheduleOf({}), 5)).toBeUndefined();
+  expect(sweepOf(schedule)).toBe(expected);
 });
 
 it.each([1, 7])('still verifies every chunk within %i days', (verifyDays) => {
@@ -38,7 +34,7 @@ it.each([1, 7])('still verifies every chunk within %i days', (verifyDays) => {
   for (let minutes = 10; minutes < 3 * periodMinutes; minutes += 5) {
     const last = { startedAt: at(minutes - 5), verification };
     const schedule = scheduleOf({ verifyDays, runningSince: at(minutes) }, last);
-    if (sweepOf(schedule, 6) === 'due' || verification === undefined) {
+    if (sweepOf(schedule) === 'due' || verification === undefined) {
       const { from, to } = shareOf(schedule)!;
       for (const place of verifiedAt.keys())
         if (place / 100 + Math.ceil(from - place / 100) < to) verifiedAt[place] = minutes;
