@@ -63,7 +63,7 @@ export class LightMember {
       raftFrame: (from, frame) => this.raft?.receive(from, frame),
       handlers: {} as ClusterLinksOptions['handlers'],
       nonMembers: { admits: () => false, handle: async () => EMPTY },
-      agreement: new StoreHosts(config, { level: () => LATEST_LEVEL, clock, log: silentLog }),
+      agreement: new StoreHosts(config),
       topology: () => ({ level: LATEST_LEVEL, voters, leader: null }),
       isExpired: () => false,
     });

@@ -1,5 +1,6 @@
 /** Operations on the cluster, its members and its invitations. */
 import { nodeName, queryFlag, timestamp } from './fields.ts';
+import { olderMember } from './floor.ts';
 import { healthView } from './health/health.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { indexProbe, nodeProbes } from './probes.ts';
@@ -14,10 +15,10 @@ const nodeView = (z: Zod) =>
     name: z.string(),
     peerId: z.string(),
     role: z.enum(['voter', 'learner']),
-    zone: z.string().exactOptional().describe('absent if the node has none, and below feature level 4'),
+    zone: z.string().exactOptional().describe('absent if the node has none'),
     mayVote: z.literal(false).exactOptional().describe('present if the node is configured with `voter = false`'),
-    host: z.string().exactOptional().describe('the host name, as last reported; since 0.5.0'),
-    address: z.string().exactOptional().describe('HOST:PORT for other nodes; since 0.5.0'),
+    host: z.string().exactOptional().describe('the host name, as last reported'),
+    address: z.string().exactOptional().describe('HOST:PORT for other nodes'),
     up: z.boolean(),
     slow: z
       .literal(true)
@@ -32,7 +33,7 @@ const nodeView = (z: Zod) =>
       .object({ attached: z.number(), limit: z.number() })
       .exactOptional()
       .describe('NBD clients; absent if the node does not report them'),
-    probes: nodeProbes(z).exactOptional().describe('absent while the node is down, and before 0.5.0'),
+    probes: nodeProbes(z).exactOptional().describe('absent while the node is down'),
   });
 
 export type ClusterView = Infer<typeof clusterView>;
@@ -41,7 +42,7 @@ const clusterView = (z: Zod) =>
     leader: z.string().nullable().describe('null if the leader is unknown'),
     term: z.number(),
     quorum: z.boolean(),
-    health: healthView(z).exactOptional().describe('as from `GET /v1/health`; since 0.5.0'),
+    health: healthView(z).exactOptional().describe('as from `GET /v1/health`'),
     nodes: z.array(nodeView(z)),
     majorityZone: z
       .object({ zone: z.string(), votes: z.number(), all: z.number() })
@@ -49,12 +50,15 @@ const clusterView = (z: Zod) =>
       .describe('present if the failure of one zone would end the quorum: it has `votes` of `all` votes'),
     level: z.number().describe('the feature level of the cluster'),
     latestLevel: z.number().describe('the highest feature level that the responding node supports'),
-    volumes: z.number().describe('the number of volumes and snapshots'),
-    snapshots: z.number().exactOptional().describe('how many of `volumes` are snapshots; since 0.5.0'),
-    objectIndex: indexProbe(z)
-      .extend({ node: z.string().nullable().describe('the node that reports the fault, or else the owner') })
+    waitsFor: z
+      .array(olderMember(z))
       .exactOptional()
-      .describe('since 0.5.0'),
+      .describe('the members whose versions are too old; while there are any, the node serves nothing; since 0.8.0'),
+    volumes: z.number().describe('the number of volumes and snapshots'),
+    snapshots: z.number().describe('how many of `volumes` are snapshots'),
+    objectIndex: indexProbe(z).extend({
+      node: z.string().nullable().describe('the node that reports the fault, or else the owner'),
+    }),
     trash: trashView(z).exactOptional().describe('absent while the trash is off and empty'),
     store: z.object({
       kind: z.string(),
@@ -65,11 +69,11 @@ const clusterView = (z: Zod) =>
       unknown: z
         .literal(true)
         .exactOptional()
-        .describe('`usedBytes` means nothing: the store is not open, or Ceph has no manager; since 0.5.0'),
+        .describe('`usedBytes` means nothing: the store is not open, or Ceph has no manager'),
       downOsds: z
         .array(z.number())
         .exactOptional()
-        .describe("Ceph's OSDs that are down and not marked out; absent if there are none, and before 0.5.0"),
+        .describe("Ceph's OSDs that are down and not marked out; absent if there are none"),
       quotas: z
         .array(
           z.object({
@@ -81,7 +85,7 @@ const clusterView = (z: Zod) =>
           }),
         )
         .exactOptional()
-        .describe("the quotas of Ceph's pools that are not full; absent if there are none, and before 0.6.0"),
+        .describe("the quotas of Ceph's pools that are not full; absent if there are none"),
       silent: z
         .boolean()
         .exactOptional()
@@ -89,7 +93,7 @@ const clusterView = (z: Zod) =>
       copyBehindMs: z
         .number()
         .exactOptional()
-        .describe('the lag of the registry backup in the store; absent without a leader, and below feature level 3'),
+        .describe('the lag of the registry backup in the store; absent without a leader'),
     }),
   });
 

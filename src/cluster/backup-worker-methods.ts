@@ -1,5 +1,5 @@
 /** The RPC methods by which the leader directs the backup workers of a scheduled run. */
-import { type ErrorBody, FEATURES, type VolumeId } from '../base/index.ts';
+import type { ErrorBody, VolumeId } from '../base/index.ts';
 import type { Schedule } from '../registry/index.ts';
 import { method, type None } from '../rpc/index.ts';
 
@@ -16,13 +16,13 @@ export interface TaskFailure {
 }
 
 export interface Survey {
-  /** The standbys of this schedule that were promoted. A worker of version 0.5.0 reports none. */
+  /** The standbys of this schedule that were promoted. */
   readonly promotions?: readonly { readonly id: string; readonly clusterId: string }[];
   /** Set if a standby has pinned a run of this schedule. It is checked only for a schedule that is not frequent. */
   readonly isFollowed?: boolean;
   /** The key of the target's location, as the worker's node spells it. */
   readonly targetKey: string;
-  /** Set for a versioned bucket that may keep removed files for ever. A worker of version 0.6.0 omits it. */
+  /** Set for a versioned bucket that may keep removed files for ever. */
   readonly noncurrentVersions?: 'kept' | 'unknown' | null;
   readonly backupIds: readonly string[];
   /** The volume ids of each single backup and each complete group that the run already has. */
@@ -110,9 +110,8 @@ export interface WorkerReport {
 /** A worker that is not polled for this long stops. */
 export const WORKER_LEASE_MS = 30_000;
 
-const CALL = { timeoutMs: 10_000, idempotent: true, replyBytes: 16 << 10, level: FEATURES.backupWorkers };
+const CALL = { timeoutMs: 10_000, idempotent: true, replyBytes: 16 << 10 };
 
-/** Below their level, the leader calls these only on itself. */
 export const BACKUP_WORKER_METHODS = {
   /** Responds when the worker has news, or after a second. */
   pollBackupWorker: method<WorkerPoll, WorkerReport>(CALL),

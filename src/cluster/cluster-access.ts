@@ -20,7 +20,6 @@ import type { MemberStatus, Outcome, RelayedMethod } from './fanout/methods.ts';
 import { callDirectly } from './fanout/relay.ts';
 import type { NodeMethods } from './protocol.ts';
 import { RetryQueues } from './retry-queues.ts';
-import { StrandedClients } from './stranded-clients.ts';
 
 const BARRIER_TIMEOUT_MS = 5000;
 const PROPOSE_TIMEOUT_MS = 10_000;
@@ -41,7 +40,7 @@ export interface ClusterAccessOptions {
   readonly links: Pick<ClusterLinks, 'call' | 'memberNames'>;
   /** This node's liveness epoch; null while its data process is starting. */
   readonly livenessEpoch: () => LivenessEpoch | null;
-  /** Without it, this node calls every member itself, as below level 4. */
+  /** Without it, this node calls every member itself. */
   readonly fanout?: Fanout;
 }
 
@@ -53,7 +52,6 @@ export class ClusterAccess {
   readonly raft: ClusterAccessOptions['raft'];
   readonly registry: Registry;
   readonly retries: RetryQueues;
-  readonly stranded: StrandedClients;
   private readonly options: ClusterAccessOptions;
 
   constructor(options: ClusterAccessOptions) {
@@ -64,7 +62,6 @@ export class ClusterAccess {
     this.raft = options.raft;
     this.registry = options.registry;
     this.retries = new RetryQueues(options.clock);
-    this.stranded = new StrandedClients(options.registry, options.fanout);
   }
 
   propose<Type extends Command['type']>(command: Command & { type: Type }): Promise<CommandValues[Type]> {

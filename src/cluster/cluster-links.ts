@@ -99,7 +99,7 @@ export class ClusterLinks implements Handler, RaftTransport {
     for (const peerId of previous) this.net.release(peerId);
   }
 
-  /** Chooses the standing links again. Must be called when the leader or the feature level changes. */
+  /** Chooses the standing links again. Must be called when the leader changes. */
   replan(): void {
     const { config, topology } = this.options;
     const choose = planLinks(config.name, [...this.members.keys()], topology());
@@ -146,9 +146,7 @@ export class ClusterLinks implements Handler, RaftTransport {
     return this.links.get(name)?.dormant ?? false;
   }
 
-  /**
-   * Returns the connected voters and the leader, without this node. Below level 4, it returns all connected members.
-   */
+  /** Returns the connected voters and the leader, without this node. */
   connectedHubs(): string[] {
     return this.hubNames.filter((name) => this.isConnected(name)).sort();
   }

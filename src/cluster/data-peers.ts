@@ -1,5 +1,5 @@
-/** The links to the data processes of the other nodes in the registry. From level 4 on, they connect on demand. */
-import { ArchipelagoError, supports } from '../base/index.ts';
+/** The links to the data processes of the other nodes in the registry. They connect on demand. */
+import { ArchipelagoError } from '../base/index.ts';
 import type { Link, NetHost } from '../net/index.ts';
 import type { NodeRecord } from '../registry/index.ts';
 
@@ -9,7 +9,6 @@ export class Peers {
   private readonly onLink: (link: Link) => void;
   private readonly nodes = new Map<string, NodeRecord>();
   private readonly watched = new Set<string>();
-  private isOnDemand = false;
 
   /** `onLink` is called once for each link. */
   constructor(self: string, net: NetHost, onLink: (link: Link) => void) {
@@ -21,11 +20,6 @@ export class Peers {
   replaceAll(nodes: readonly NodeRecord[]): void {
     this.nodes.clear();
     for (const node of nodes) this.nodes.set(node.name, node);
-    this.apply();
-  }
-
-  setLevel(level: number): void {
-    this.isOnDemand = supports(level, 'largeClusters');
     this.apply();
   }
 
@@ -80,7 +74,7 @@ export class Peers {
 
   private apply(): void {
     const others = [...this.nodes.values()].filter(({ name }) => name !== this.self);
-    const policy = this.isOnDemand ? 'on-demand' : 'mutual';
+    const policy = 'on-demand';
     this.net.setPeers(
       others.map(({ peerId, name, dataAddresses }) => ({ peerId, name, addresses: [...dataAddresses], policy })),
     );

@@ -21,7 +21,7 @@ export interface HistoryRequest {
   /** The log index of the newest event that is wanted. */
   readonly upTo: number;
   readonly withLostOwners: boolean;
-  /** A node before version 0.5.0 ignores it, and responds with all events of the page's range. */
+  /** Omits the routine events. */
   readonly skipRoutine?: boolean;
 }
 

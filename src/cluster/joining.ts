@@ -19,10 +19,7 @@ const tokenSchema = z.strictObject({
   expiresAt: z.string(),
   /** The store as the inviting node configures it. Another host may reach it at another path. */
   store: storeSchema,
-  /**
-   * The boot id of the only host that may use the store. Absent if other hosts may, and below feature level 3, whose
-   * nodes reject the field.
-   */
+  /** The boot id of the only host that may use the store. Absent if other hosts may. */
   host: z.string().optional(),
   /** The members to contact, in this order. */
   members: z.array(z.strictObject({ name: z.string(), peerId: z.string(), addresses: z.array(z.string()) })).min(1),
@@ -89,7 +86,7 @@ const voterSchema = z.object({
 
 const standingSchema = z.object({
   removed: z.boolean(),
-  /** The voters in the responder's view. Absent for a non-member, and from nodes of version 0.3. */
+  /** The voters in the responder's view. Absent for a non-member. */
   voters: z.array(voterSchema).optional(),
 });
 

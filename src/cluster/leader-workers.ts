@@ -96,8 +96,9 @@ export class LeaderWorkers {
     }));
   }
 
-  /** No worker runs before this call, even if this node is already the leader. */
+  /** No worker runs before this call, even if this node is already the leader. A stop before it is final. */
   start(): void {
+    if (this.phase !== 'new') return;
     this.phase = 'running';
     this.options.registry.onChange((change) => {
       if (change.kind === 'collection' || change.kind === 'reset') this.updateTenures();

@@ -3,10 +3,8 @@
  * view of the cluster. Views may differ, because a link stays open while either end wants it.
  */
 
-import { supports } from '../base/index.ts';
 import type { LinkPolicy } from '../net/index.ts';
 import type { RaftNode } from '../raft/index.ts';
-import { type Registry, SMALL_CLUSTER_NODES } from '../registry/index.ts';
 
 /** A node whose Raft log names no voter yet treats this many members as voters. */
 const GUESSED_VOTERS = 7;
@@ -15,7 +13,6 @@ const MEMBERS_PER_KEEP_ALIVE_STEP = 256;
 
 /** A node's view of the cluster. */
 export interface Topology {
-  readonly level: number;
   /** Includes the outgoing voters of a joint configuration. */
   readonly voters: readonly string[];
   readonly leader: string | null;
@@ -27,21 +24,14 @@ export interface LinkChoice {
 }
 
 /** `hinted` are voters that the local Raft log may lack; see `membership/voter-search.ts`. */
-export function topologyOf(
-  { level }: Pick<Registry, 'level'>,
-  raft: Pick<RaftNode, 'coreStatus'>,
-  hinted: readonly string[] = [],
-): Topology {
+export function topologyOf(raft: Pick<RaftNode, 'coreStatus'>, hinted: readonly string[] = []): Topology {
   const { configuration, leader } = raft.coreStatus();
-  return { level, voters: [...configuration.voters, ...configuration.outgoing, ...hinted], leader };
+  return { voters: [...configuration.voters, ...configuration.outgoing, ...hinted], leader };
 }
 
 /** Returns a function that chooses the link from `self` to a peer. `members` includes `self`. */
 export function planLinks(self: string, members: readonly string[], topology: Topology): (peer: string) => LinkChoice {
-  const { level, voters, leader } = topology;
-  // A node that is still catching up has an old level, but only a large cluster has this many members.
-  if (!supports(level, 'largeClusters') && members.length <= SMALL_CLUSTER_NODES)
-    return () => ({ policy: 'mutual', keepAliveFactor: 1 });
+  const { voters, leader } = topology;
   const hubs = new Set(voters.length > 0 ? voters : members.slice(0, GUESSED_VOTERS));
   if (leader !== null) hubs.add(leader);
   const slowFactor = Math.ceil(members.length / MEMBERS_PER_KEEP_ALIVE_STEP);

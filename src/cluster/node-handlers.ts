@@ -61,7 +61,6 @@ export function nodeHandlers(options: NodeHandlersOptions): Handlers<NodeMethods
       return [...(await forwarded.stats(query)), ...awaited];
     },
     drain: (parameters) => refuseLate(parameters).then(() => handlers.drain(parameters)),
-    resume: (parameters) => refuseLate(parameters).then(() => handlers.resume(parameters)),
     removeNode: (parameters) => refuseLate(parameters).then(() => handlers.removeNode(parameters)),
   };
 }

@@ -7,14 +7,7 @@ import type { AuditView, ClusterView, HealthView, MembersView } from '../api/adm
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { GcView } from '../api/gc.ts';
 import type { NodeProbes } from '../api/probes.ts';
-import {
-  type Epoch,
-  type ErrorBody,
-  FEATURES,
-  type LivenessEpoch,
-  type PageRef,
-  type VolumeId,
-} from '../base/index.ts';
+import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { DiskCacheStatus, ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
@@ -122,7 +115,6 @@ export interface CycleProgress extends GcProgress {
   readonly scopedStartedAt?: string;
 }
 
-/** Version 0.4.0 sends none. */
 interface GarbageReport {
   /** The calls of `VolumeContext.onGarbageEvent` since the data process started. */
   readonly garbageEvents: number;
@@ -143,9 +135,9 @@ export interface GcResult extends FreedSpace {
 /** The status that a node reports. */
 export interface NodeStatus extends MemberStatus {
   readonly nbdSocket: string;
-  /** The path of that socket on every host. Null if it leads to another socket. Absent if unused, and before 0.5. */
+  /** The path of that socket on every host. Null if it leads to another socket. Absent if unused. */
   readonly nbdAlias?: string | null;
-  /** HOST:PORT of NBD over TCP. Absent without it, and from nodes of version 0.3. */
+  /** HOST:PORT of NBD over TCP. Absent without it. */
   readonly nbdAddress?: string;
   /** Set if that address requires TLS. */
   readonly nbdTls?: true;
@@ -184,11 +176,11 @@ export interface DataStatistics extends IoStatistics {
 
 /**
  * The wire value `standby` is unrelated to a standby site: such a node was drained, and accepts volumes only as the
- * last choice; version 0.4.0 never chooses it. A node that is `drained` is about to stop.
+ * last choice. A node that is `drained` is about to stop.
  */
 export type DrainState = 'serving' | 'draining' | 'standby' | 'drained';
 
-/** Voids a drain request once its node has been resumed. Version 0.4.0 neither sends nor checks these fields. */
+/** Voids a drain request once its node has been resumed. */
 export interface DrainBinding {
   /** The count in the node's record when the drain began. */
   readonly resumptions?: number;
@@ -200,7 +192,7 @@ export interface DrainBinding {
 export interface Heartbeat {
   readonly node: string;
   readonly livenessEpoch: LivenessEpoch;
-  /** Absent below level 4, and until the data process is in use. */
+  /** Absent until the data process is in use. */
   readonly report?: NodeReport;
 }
 
@@ -233,7 +225,7 @@ type Bound = ById & Binding;
 
 /** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
 const VOLUME_METHODS = {
-  /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. `run` needs level 4. */
+  /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. */
   snapshot: method<
     Bound & { name: string; volumeName: string; run?: ScheduleRun; exporter?: string | undefined },
     VolumeRecord
@@ -242,21 +234,19 @@ const VOLUME_METHODS = {
   mergeBlocks: method<ById & { blocks: readonly number[] }, number>({
     ...OPERATION,
     idempotent: true,
-    level: FEATURES.replicaMerges,
   }),
   handOver: method<Bound & { to: string }, HandOverResult>(OPERATION),
   /** The credit is small, because all volumes of a group may have one owner. */
   groupStep: method<GroupRequest, GroupPoint | null>({
     ...OPERATION,
     replyBytes: 1 << 10,
-    level: FEATURES.groupSnapshots,
   }),
   /** Acquires the volume if it has no owner. */
   own: method<Bound, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
   resize: method<Bound & Resize, VolumeRecord>(OPERATION),
   remove: method<Bound & RemovalOptions, RemovedVolume>(OPERATION),
   /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
-  release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true, level: FEATURES.release }),
+  release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true }),
   check: method<ById & TaskName, CheckResult>(SCAN),
   /** Returns the root of the volume's current map. */
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
@@ -265,12 +255,10 @@ const VOLUME_METHODS = {
   checkIndex: method<{ record: VolumeRecord; roles?: UserRoles } & TaskName, IndexReport>({
     ...SCAN,
     replyBytes: 16 << 20,
-    level: FEATURES.indexRepair,
   }),
   repairIndex: method<{ record: VolumeRecord } & TaskName, IndexReport>({
     ...SCAN,
     replyBytes: 16 << 20,
-    level: FEATURES.indexRepair,
   }),
 };
 
@@ -313,10 +301,7 @@ const STORE_METHODS = {
   scopeOwners: method<{ removals: readonly Removal[] }, { node: string; ids: VolumeId[] }[]>(ESSENTIAL),
   collectRemovals: method<{ begun: GcCycleStart; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
   stopRemovals: method<None>(ESSENTIAL),
-  /**
-   * Reads the store's directory before another node changes it. `finishMountProbe` then lists what is still stale.
-   * The names must differ from those of 0.4.0, whose control process would misread the results after an upgrade.
-   */
+  /** Reads the store's directory before another node changes it. `finishMountProbe` then lists what is still stale. */
   startMountProbe: method<{ id: string }, readonly string[]>(ESSENTIAL),
   finishMountProbe: method<{ id: string }, { stale: string[]; unsafe: string[] }>(ESSENTIAL),
   storeStatus: method<None, StoreStatus>(ESSENTIAL),
@@ -359,27 +344,24 @@ export const FORWARDED_METHODS = {
   ...VOLUME_METHODS,
   // For the store:
   ...STORE_KEY_METHODS,
-  sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000, level: FEATURES.seals }),
+  sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000 }),
   storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
   /** Changes the files in the store's directory that the caller has read with `startMountProbe`. */
-  changeShared: method<{ id: string }>({ timeoutMs: 5000, level: FEATURES.sharedDirectory }),
+  changeShared: method<{ id: string }>({ timeoutMs: 5000 }),
   // For every data process:
-  /** Covers open volumes only. Older nodes ignore `ids`. */
+  /** Covers open volumes only. */
   stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
-  /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
-  /** `attachedAs` selects the clients that used this name. Version 0.5.0 ignores it. */
+  /** Returns the addresses of this node's clients of a volume or snapshot. `attachedAs` selects those of one name. */
   clients: method<ById & { name: string; attachedAs?: string | undefined }, string[]>({
     ...QUERY,
-    level: FEATURES.clientLists,
   }),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
-  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs, level: FEATURES.jobs }),
-  indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: FEATURES.indexRepair }),
-  /** Precedes a GC cycle. Also called at level 3, where a node that lacks the method only keeps its garbage longer. */
+  task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs }),
+  indexProgress: method<None, IndexProgress | null>(QUERY),
+  /** Precedes a GC cycle. */
   checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }, GarbageReport | null>({
     ...SMALL_QUERY,
     timeoutMs: 10_000,
-    level: FEATURES.gcRelease,
   }),
   /** Returns the progress of the GC cycle on this node, or null if none runs. */
   collection: method<None, CycleProgress | null>(QUERY),
@@ -394,19 +376,16 @@ const LOAD_METHODS = {
     ...QUERY,
     timeoutMs: 3000,
     replyBytes: 256 << 10,
-    level: FEATURES.loadHistory,
   }),
   load: method<LoadQuery, NodeLoad | LoadPending>({
     ...QUERY,
     timeoutMs: 1000,
     replyBytes: 256 << 10,
-    level: FEATURES.diagnostics,
   }),
   /** The same for one volume, with less credit. */
   volumeLoad: method<LoadQuery, LoadReport | LoadPending>({
     ...SMALL_QUERY,
     timeoutMs: 1000,
-    level: FEATURES.diagnostics,
   }),
 };
 
@@ -418,34 +397,29 @@ export const NODE_METHODS = {
   ...BACKUP_WORKER_METHODS,
   ...LOAD_METHODS,
   status: method<None, NodeStatus>(SMALL_QUERY),
-  /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
-  drain: method<TaskName & Addressed & DrainBinding, { node: string; moved: number; left?: number }>({
+  /** Drains one batch. The caller repeats it while volumes move. */
+  drain: method<TaskName & Addressed & DrainBinding, { node: string; moved: number; left: number }>({
     ...OPERATION,
     idempotent: true,
   }),
-  /** Ends a drain, and returns true if there was one. It is called only below its level, on nodes that have it. */
-  resume: method<Addressed, boolean>({ ...SMALL_QUERY, level: FEATURES.maintenance }),
-  drainTask: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, level: FEATURES.jobs }),
+  drainTask: method<TaskQuery, TaskStatus | null>(SMALL_QUERY),
   drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
   measure: method<None, NodeMeasurements & { wallMs: number }>({
     ...SMALL_QUERY,
     timeoutMs: 3000,
-    level: FEATURES.diagnostics,
   }),
-  /** Returns null if the node runs no object gateway. Also called below its level, where an older node is missing. */
+  /** Returns null if the node runs no object gateway. */
   objectLoad: method<{ order: TrafficOrder }, TrafficReport | null>({
     ...QUERY,
     timeoutMs: 2000,
-    level: FEATURES.objectLoad,
   }),
   /** Returns a recent assessment, or null while the node is starting. */
-  health: method<None, HealthView | null>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: FEATURES.sharedHealth }),
-  /** Also called at level 3, where a node that lacks the method only cannot help. */
-  eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500, level: FEATURES.diagnostics }),
+  health: method<None, HealthView | null>({ ...SMALL_QUERY, replyBytes: 256 << 10 }),
+  eventHistory: method<HistoryRequest, HistoryResponse>({ ...QUERY, timeoutMs: 1500 }),
   /** Returns true if this node is connected to `node`. */
   reaches: method<{ node: string }, boolean>({ ...QUERY, timeoutMs: 1500 }),
-  /** Called by `node` while it has no leader. Also called at level 3, where an older node only cannot help. */
-  findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10, level: FEATURES.placement }),
+  /** Called by `node` while it has no leader. */
+  findVoters: method<{ node: string }, Standing>({ ...SMALL_QUERY, replyBytes: 256 << 10 }),
   /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
   removeNode: method<{ node: string; force: boolean } & Addressed, MembersView>({
     timeoutMs: 75_000,
@@ -455,18 +429,17 @@ export const NODE_METHODS = {
   checkBackupTarget: method<{ location: string; id: string; encrypted?: true }, ErrorBody | null>({
     ...SMALL_QUERY,
     timeoutMs: 30_000,
-    level: FEATURES.schedules,
   }),
   /** Returns the node's copy of the master key of a backup target, or null. */
-  backupKey: method<{ targetId: string }, string | null>({ ...SMALL_QUERY, level: FEATURES.scheduleOptions }),
+  backupKey: method<{ targetId: string }, string | null>(SMALL_QUERY),
   collectNow: method<None>(QUERY),
-  skippedScans: method<None, NonNullable<GcView['skipped']> | null>({ ...SMALL_QUERY, level: FEATURES.gcSkips }),
+  skippedScans: method<None, NonNullable<GcView['skipped']> | null>(SMALL_QUERY),
   /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
-  releaseGenerations: method<None>({ ...SMALL_QUERY, level: FEATURES.gcRelease }),
+  releaseGenerations: method<None>(SMALL_QUERY),
   /** Returns the latest `limit` entries of each kind in the node's audit log. */
-  audit: method<{ limit: number }, Omit<AuditView, 'missing'>>({ ...QUERY, level: FEATURES.tokens }),
+  audit: method<{ limit: number }, Omit<AuditView, 'missing'>>(QUERY),
   /** Returns true once the leader's registry backup has everything committed before the call; false on a follower. */
-  saveBackup: method<None, boolean>({ ...QUERY, level: FEATURES.tokens }),
+  saveBackup: method<None, boolean>(QUERY),
   /** Responds once the data process has applied everything that was committed before the call. */
   settle: method<None>(SMALL_QUERY),
   /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */

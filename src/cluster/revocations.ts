@@ -1,5 +1,5 @@
 /** A disaster recovery undoes a revocation of access that the registry backup in the store lacks. */
-import { retryUntil, supports } from '../base/index.ts';
+import { retryUntil } from '../base/index.ts';
 import type { RaftNode } from '../raft/index.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 
@@ -28,7 +28,5 @@ export async function confirmRevocation<View extends object>(
   options: RevocationOptions,
   view: View,
 ): Promise<View & { warnings?: string[] }> {
-  // Below this level, the leader may lack the method.
-  if (!supports(cluster.registry.level, 'tokens')) return view;
   return (await saveBackup(cluster, options)) ? view : { ...view, warnings: [NOT_BACKED_UP] };
 }

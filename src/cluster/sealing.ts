@@ -1,5 +1,5 @@
 /** Seals logs for the commands that treat an expired ownership as ended (ADR 32). */
-import { ArchipelagoError, supports } from '../base/index.ts';
+import { ArchipelagoError } from '../base/index.ts';
 import type { Registry, VolumeRecord } from '../registry/index.ts';
 import { type Seal, sealOfAllOwners, sealOfPreviousOwners } from '../volume/index.ts';
 import type { ClusterLinks } from './cluster-links.ts';
@@ -12,9 +12,8 @@ export interface SealingNode {
   readonly atNode: ClusterLinks['call'];
 }
 
-/** Seals through this node's data process. Below the seal's feature level, an owner stops with its lease. */
-export async function seal({ node, registry, atNode }: SealingNode, seals: readonly Seal[]): Promise<void> {
-  if (!supports(registry.level, 'seals')) return;
+/** Seals through this node's data process. */
+export async function seal({ node, atNode }: SealingNode, seals: readonly Seal[]): Promise<void> {
   for (let at = 0; at < seals.length; at += SEALS_PER_CALL)
     await atNode(node, 'sealLogs', { seals: seals.slice(at, at + SEALS_PER_CALL) });
 }

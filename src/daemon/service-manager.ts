@@ -14,11 +14,25 @@ export function notifyReady(log: Log): Promise<void> {
   return notify(log, '--ready', '--status=Serving');
 }
 
-/** Waits without a time limit: the other nodes of the quorum may start much later. */
-export async function notifyWhenReady(isReady: () => boolean, clock: Clock, log: Log): Promise<void> {
+/**
+ * Waits without a time limit: the other nodes of the quorum may start much later. `describeWait` returns a sentence
+ * without its subject, or null for the usual causes.
+ */
+export async function notifyWhenReady(
+  isReady: () => boolean,
+  describeWait: () => string | null,
+  clock: Clock,
+  log: Log,
+): Promise<void> {
   if (!isSupervised()) return;
-  await notify(log, '--status=Waiting for a quorum and the store');
-  while (!isReady()) await pause(clock, POLL_MS);
+  let shown = '';
+  do {
+    const wait = describeWait();
+    const status = wait === null ? 'Waiting for a quorum and the store' : `The node ${wait}`;
+    if (status === shown) await pause(clock, POLL_MS);
+    else await notify(log, `--status=${status}`);
+    shown = status;
+  } while (!isReady());
   await notifyReady(log);
 }
 

@@ -1,6 +1,6 @@
 /**
  * The part of a job that another process performs. The job's call names a task, and a second method reports the task's
- * progress and stops it. Version 0.3.0 ignores the name and lacks that method, so it runs the work to its end.
+ * progress and stops it.
  */
 import { randomUUID } from 'node:crypto';
 import { type Job, type JobControl, onAbort, startJob } from '../api/jobs/job.ts';
@@ -67,7 +67,7 @@ export async function runTask<Result>(job: JobControl, remote: RemoteTask<Result
   const ended = new AbortController();
   void Promise.allSettled([result]).then(() => ended.abort());
   const poll = async () => {
-    // The node may be old, busy or down. The task's own call reports a failure.
+    // The node may be busy or down. The task's own call reports a failure.
     const current = await (async () => status({ task, stop: signal.aborted }))().catch(() => null);
     if (current === null || ended.signal.aborted) return;
     if (current.progress !== null) job.progress = toJobProgress(current.progress);

@@ -31,7 +31,7 @@ export { IdGroups } from './id-groups.ts';
 export { LeaseHolder } from './leases/core/holder.ts';
 export { LeaseTable } from './leases/core/table.ts';
 export type { HeartbeatResponse, LeaseTiming } from './leases/core/types.ts';
-export { LATEST_LEVEL, supportsLevel } from './levels.ts';
+export { FLOOR_LEVEL, LATEST_LEVEL, supportsLevel } from './levels.ts';
 export { refuseProtected } from './lookup.ts';
 export { rewordError } from './messages.ts';
 export { checkSize, isHidden } from './names.ts';

@@ -57,7 +57,7 @@ export class LinkRequests {
   }
 
   respond(responder: Responder, response: Uint8Array): void {
-    // Version 0.3.0 fails an assertion on `TOO_LONG` for the last size, so that case must be an error.
+    // The caller has no larger size to try.
     if (response.byteLength > this.format.maxReplyBytes) responder.fail(this.format.tooLong());
     else if (response.byteLength > responder.replyBytes) responder.reply(TOO_LONG, EMPTY);
     else responder.reply(COMPLETE, EMPTY, response);

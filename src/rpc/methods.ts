@@ -6,7 +6,7 @@ export interface MethodOptions {
   readonly timeoutMs: number;
   /** True if repeating a call whose outcome is unknown is harmless. */
   readonly idempotent?: boolean;
-  /** The feature level from which all nodes serve the method. */
+  /** The feature level from which all nodes serve the method, if that is above the floor. */
   readonly level?: number;
   /** Exempts the method from the limit on pending calls. Its callers must bound their own number. */
   readonly essential?: boolean;

@@ -18,7 +18,18 @@ function viewOf(zones: string) {
     pids: { control: 1, data: [] },
   }));
   const store = { kind: 'file', location: '/store', usedBytes: 0, availableBytes: null };
-  return assessed({ leader: 'n1', term: 1, quorum: true, nodes, level: 4, latestLevel: 4, volumes: 0, store });
+  return assessed({
+    leader: 'n1',
+    term: 1,
+    quorum: true,
+    nodes,
+    level: 4,
+    latestLevel: 4,
+    volumes: 0,
+    snapshots: 0,
+    objectIndex: { state: 'unused', node: null } as const,
+    store,
+  });
 }
 
 it.each([

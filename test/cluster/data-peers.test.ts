@@ -4,7 +4,7 @@ import { silentLog } from '../../src/base/index.ts';
 import { Peers } from '../../src/cluster/data-peers.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { ephemeralIdentity, type Link, NetHost } from '../../src/net/index.ts';
-import { LATEST_LEVEL, type NodeRecord } from '../../src/registry/index.ts';
+import type { NodeRecord } from '../../src/registry/index.ts';
 
 it('frees the link of a removed node, and keeps those of the others', async () => {
   const options = { listen: [], clusterId: 'c', purpose: 'data', clock: systemClock, log: silentLog };
@@ -12,7 +12,6 @@ it('frees the link of a removed node, and keeps those of the others', async () =
   onTestFinished(() => net.stop());
   const watched: Link[] = [];
   const peers = new Peers('self', net, (link) => watched.push(link));
-  peers.setLevel(LATEST_LEVEL);
   const nodeOf = async (name: string) =>
     ({ name, peerId: (await ephemeralIdentity()).peerId, dataAddresses: [] }) as unknown as NodeRecord;
   const [staying, leaving] = [await nodeOf('staying'), await nodeOf('leaving')];

@@ -8,7 +8,7 @@ import { Fanout } from '../../src/cluster/fanout/fanout.ts';
 import { REGISTER_TIMEOUT_MS, RELAY_BYTES } from '../../src/cluster/fanout/methods.ts';
 import { MAX_DIALS } from '../../src/cluster/fanout/relay.ts';
 import { type AdminOptions, adminHandlers } from '../../src/node/control/handlers.ts';
-import { versionOf } from '../../src/registry/levels.ts';
+import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { RegisteredClients } from '../../src/services/nbd-clients/registered-clients.ts';
 import { clusterStatus } from '../../src/services/nodes/cluster-status.ts';
 import { Diagnostics } from '../../src/services/nodes/diagnostics.ts';
@@ -20,12 +20,12 @@ const VOTERS = NAMES.slice(0, 7);
 const RENEW_MS = 500;
 
 /** Requests are made at the learner n100. */
-async function newCluster(level = 4) {
+async function newCluster() {
   const clock = new ManualClock();
   const harness = new RegistryHarness();
-  const addresses = { controlAddresses: [], dataAddresses: [], version: versionOf(4) };
+  const addresses = { controlAddresses: [], dataAddresses: [], version: versionOf(LATEST_LEVEL) };
   harness.do({ type: 'startNode', name: 'n0', peerId: 'peer', ...addresses });
-  for (let next = 2; next <= level; next++) harness.do({ type: 'raiseLevel', level: next });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const { registry } = harness;
   const volume = harness.do(creation('disk'));
   harness.acquire(volume.id, 'n0');
@@ -55,7 +55,7 @@ async function newCluster(level = 4) {
       node,
       clock,
       renewMs: RENEW_MS,
-      registry: { level, node: (name) => (expired.has(name) ? { ...record, alive: false } : record) },
+      registry: { node: (name) => (expired.has(name) ? { ...record, alive: false } : record) },
       raft: () => raft,
       links: () => links,
       status,
@@ -174,28 +174,14 @@ describe('client counts and in-use checks', () => {
     await refused;
   });
 
-  test('the last report of a stopped node has the clients that it disconnected, and counts for one term', async () => {
-    const { nodes, beat, expired, faults, raftStatus, registry } = await newCluster();
+  test('the report of a stopping node has the clients that it has disconnected', async () => {
+    const { nodes, beat, registry } = await newCluster();
     const ids = [registry.byName('disk')!.id];
     const { fanout, clients } = nodes.get('n200')!;
     fanout.reports.beginStop({ ...clients.attachments()!, ids });
     await beat();
-    expired.add('n200').add('n201');
-    faults.isCut = (_, to) => expired.has(to);
-    const lastReports = async () => {
-      const reported = await nodes.get('n100')!.fanout.lastReportedClients(ids);
-      return [reported.get('n200'), reported.get('n201')];
-    };
-    expect(await lastReports()).toEqual([ids, []]);
-    raftStatus.term++;
-    expect(await lastReports()).toEqual([undefined, undefined]);
-  });
-
-  test('below level 4, every node is called directly', async () => {
-    const { attach, remove, calls } = await newCluster(3);
-    await attach('n200');
-    await expect(remove()).rejects.toMatchObject({ code: 'in-use' });
-    expect(calls.map(({ from, method }) => `${from} ${method}`)).toEqual(NAMES.map(() => 'n100 stats'));
+    const reported = await nodes.get('n100')!.fanout.reportedClients(ids);
+    expect([reported.get('n200'), reported.get('n201')]).toEqual([ids, []]);
   });
 });
 

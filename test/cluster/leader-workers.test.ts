@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, nextTurn } from '../../src/base/index.ts';
 import { type LeaderWorker, LeaderWorkers, type Tenure } from '../../src/cluster/leader-workers.ts';
+import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { RegistryHarness } from '../registry/harness.ts';
 
 const FAILURE = new ArchipelagoError('io-error', 'the disk has failed');
@@ -9,7 +10,7 @@ const FAILURE = new ArchipelagoError('io-error', 'the disk has failed');
 /** A leader whose worker starts a run after each pause of a second. The test ends the runs. */
 function leader(traits: Partial<LeaderWorker> = {}, isStarted = true) {
   const [clock, harness] = [new ManualClock(), new RegistryHarness()];
-  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const tenures: Tenure[] = [];
   const runs: PromiseWithResolvers<void>[] = [];
   const lead = (tenure: Tenure) => {
@@ -29,6 +30,13 @@ function leader(traits: Partial<LeaderWorker> = {}, isStarted = true) {
   };
   return { clock, harness, workers, tenures, runs, passSecond, status: () => workers.status()![0]! };
 }
+
+it('starts no worker if the floor is reached during a stop', async () => {
+  const { workers, passSecond } = leader({}, false);
+  workers.beginStop();
+  workers.start();
+  expect(await passSecond()).toBe(0);
+});
 
 it('starts no worker before the node has started', async () => {
   const { workers, passSecond } = leader({}, false);

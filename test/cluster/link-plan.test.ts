@@ -3,7 +3,7 @@ import { planLinks } from '../../src/cluster/link-plan.ts';
 import { drainCandidates } from '../../src/services/nodes/drain-candidates.ts';
 
 const names = (count: number) => Array.from({ length: count }, (_, place) => `n${place}`);
-const topology = { level: 4, voters: names(7), leader: 'n0' };
+const topology = { voters: names(7), leader: 'n0' };
 
 function standing(self: string, members: string[], view: Parameters<typeof planLinks>[2]): string[] {
   const choose = planLinks(self, members, view);
@@ -16,9 +16,8 @@ it('gives a learner standing links to the voters and the leader only, and a vote
   expect(standing('n3', names(1024), topology)).toHaveLength(1023);
 });
 
-it('keeps all links below level 4, unless the member count shows that the level is stale', () => {
-  expect(standing('n50', names(64), { ...topology, level: 3 })).toHaveLength(63);
-  expect(standing('n50', names(65), { level: 1, voters: [], leader: null })).toEqual(names(7));
+it('takes the first members for voters until it knows any', () => {
+  expect(standing('n50', names(65), { voters: [], leader: null })).toEqual(names(7));
 });
 
 it("slows the keep-alives of a large cluster, except among voters and on the leader's links", () => {

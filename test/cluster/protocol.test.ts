@@ -63,11 +63,15 @@ describe('calls between control processes', () => {
     });
   });
 
-  it('include all methods of 0.3.0, and newer ones declare a later feature level', () => {
-    const released = Object.entries(NODE_METHODS).filter(([, { level = 1 }]) => level <= 3);
+  it('are those of 0.7.0, unless they declare a later feature level', () => {
+    const released = Object.entries(NODE_METHODS).filter(([, { level }]) => level === undefined);
     expect(released.map(([name]) => name).sort()).toEqual(
-      `changeShared check clients collectNow collection diff drain drainState handOver heartbeat own reaches release
-       remove removeNode resize root settle snapshot stats status storedBlocks`.split(/\s+/),
+      `audit backupKey cancelJob changeShared check checkBackupTarget checkIndex checkpointForGc clients
+       collectNow collection diff drain drainState drainTask eventHistory findVoters groupStep handOver
+       health heartbeat indexProgress job jobResult jobs load loadHistory measure mergeBlocks objectLoad
+       own pollBackupWorker reaches relay release releaseGenerations remove removeNode repairIndex report
+       reportedClients reportedStatuses resize root saveBackup sealLogs settle skippedScans snapshot stats
+       status stopBackupWorker storedBlocks task usedKeySlots volumeLoad`.split(/\s+/),
     );
   });
 

@@ -5,14 +5,15 @@ import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { startWorkers } from '../../chaos/sim/workers.ts';
 import { ArchipelagoError, nextTurn, silentLog } from '../../src/base/index.ts';
 import { SealWorker } from '../../src/cluster/seal-worker.ts';
+import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import type { Seal } from '../../src/volume/index.ts';
 import { id, RegistryHarness } from '../registry/harness.ts';
 
 /** Node a owns volume 1, and node b volume 2, both under epoch 1. */
-function leader(level = 4) {
+function leader() {
   const harness = new RegistryHarness();
   for (const node of ['a', 'b', 'c']) harness.startNode(node);
-  harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   for (const node of ['a', 'b']) harness.acquire(harness.create(`at-${node}`).id, node);
   const clock = new ManualClock();
   const sealed: Seal[] = [];
@@ -79,11 +80,4 @@ it('clears a request at a release or a handover', () => {
   for (const volume of [1, 2]) expect(disconnect(volume).sealBelow).toBe(2);
   expect(harness.release(id(1))).not.toHaveProperty('sealBelow');
   expect(harness.handOver(id(2), 'c')).not.toHaveProperty('sealBelow');
-});
-
-it('records nothing below level 4', () => {
-  const { disconnect, expire } = leader(3);
-  expire('a');
-  const { sealBelow, expiredOwners } = disconnect(1);
-  expect([sealBelow, expiredOwners]).toEqual([undefined, undefined]);
 });

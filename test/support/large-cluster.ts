@@ -29,6 +29,8 @@ export function largeClusterView(): ClusterView {
     level: 4,
     latestLevel: 4,
     volumes: 2700,
+    snapshots: 0,
+    objectIndex: { state: 'unused', node: null },
     store,
   };
 }

@@ -44,7 +44,7 @@ export class ControlLinks {
     const view = [registry.level, leader, voters];
     let plan = this.plans.get(self);
     if (plan === undefined || plan.view.some((part, at) => part !== view[at])) {
-      plan = { view, choose: planLinks(self, this.sim.setting.names, topologyOf(registry, raft)) };
+      plan = { view, choose: planLinks(self, this.sim.setting.names, topologyOf(raft)) };
       this.plans.set(self, plan);
     }
     return ['dial', 'mutual'].includes(plan.choose(peer).policy);

@@ -1,5 +1,5 @@
 /** This node's part in requests that concern many members: as their origin, as a relay, and as the leader. */
-import { supports, type VolumeId } from '../../base/index.ts';
+import type { VolumeId } from '../../base/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
 import type { FANOUT_METHODS, MemberStatus } from './methods.ts';
 import { FanoutRelay, type FanoutRelayOptions } from './relay.ts';
@@ -23,7 +23,7 @@ export class Fanout {
     relay: (request) => this.relay.serve(request),
     report: (report) => this.reports.receive(report),
     reportedStatuses: ({ term }) => this.reports.statuses(term),
-    reportedClients: ({ term, ...query }) => this.reports.clients(term, query),
+    reportedClients: ({ term, ids }) => this.reports.clients(term, ids),
   };
 
   /** Returns the statuses that the leader has. The caller must call the other nodes. */
@@ -39,17 +39,11 @@ export class Fanout {
     return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedClients', { term, ids }));
   }
 
-  /** Like `reportedClients`, but a node that has lost its lease has the clients of its last report. */
-  lastReportedClients(ids: readonly VolumeId[]): Promise<Map<string, VolumeId[]>> {
-    const query = { ids, includesExpired: true } as const;
-    return this.fromLeader((leader, term) => this.options.links().call(leader, 'reportedClients', { term, ...query }));
-  }
-
   private async fromLeader<Value>(call: (leader: string, term: number) => Promise<[string, Value][]>) {
-    const { node, registry, raft, links } = this.options;
+    const { node, raft, links } = this.options;
     const { leader, term } = raft().status();
     const isReachable = leader !== null && (leader === node || links().isConnected(leader));
-    if (!supports(registry.level, 'fanout') || !isReachable) return new Map<string, Value>();
+    if (!isReachable) return new Map<string, Value>();
     // Without reports, the caller calls every node.
     return new Map(await call(leader, term).catch(() => []));
   }

@@ -1,6 +1,6 @@
 /** The RPC methods with which a node reaches many members without connecting to them. */
 import type { NodeView } from '../../api/admin.ts';
-import { type ErrorBody, FEATURES, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
+import type { ErrorBody, LivenessEpoch, VolumeId } from '../../base/index.ts';
 import { method } from '../../rpc/index.ts';
 
 /** The limit on the results in one response of a relay. It covers the largest response of one node. */
@@ -66,7 +66,7 @@ export interface MemberStatus extends Pick<NodeView, 'host' | 'drained' | 'probe
   readonly version: string;
   readonly control: number;
   readonly data: number[];
-  /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
+  /** Absent while the data process is unresponsive. */
   readonly clients?: NodeView['clients'];
 }
 
@@ -78,13 +78,7 @@ export interface NodeReport {
   readonly attachments: Attachments;
 }
 
-export interface ClientsQuery {
-  readonly ids: readonly VolumeId[];
-  /** Also uses the last report of each node that has lost its lease. A leader of version 0.4.0 ignores this. */
-  readonly includesExpired?: true;
-}
-
-const OPTIONS = { timeoutMs: 1000, idempotent: true, level: FEATURES.fanout };
+const OPTIONS = { timeoutMs: 1000, idempotent: true };
 
 export const FANOUT_METHODS = {
   relay: method<RelayRequest, RelayResponse>({ ...OPTIONS, replyBytes: 256 << 10 }),
@@ -92,5 +86,5 @@ export const FANOUT_METHODS = {
   /** These two fail with `unavailable` unless the node leads in `term` or later. They omit nodes without a report. */
   reportedStatuses: method<{ term: number }, [string, MemberStatus][]>({ ...OPTIONS, replyBytes: 256 << 10 }),
   /** Returns, for each node, those of `ids` that have clients there. */
-  reportedClients: method<ClientsQuery & { term: number }, [string, VolumeId[]][]>(OPTIONS),
+  reportedClients: method<{ term: number; ids: readonly VolumeId[] }, [string, VolumeId[]][]>(OPTIONS),
 };

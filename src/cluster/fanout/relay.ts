@@ -2,8 +2,7 @@
  * Calls many members without connecting to them. Only voters have standing links to all members, so a learner passes
  * its calls to other learners through a voter.
  */
-import { ArchipelagoError, batchesOf, type Clock, forEachBounded, supports } from '../../base/index.ts';
-import type { Registry } from '../../registry/index.ts';
+import { ArchipelagoError, batchesOf, type Clock, forEachBounded } from '../../base/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import {
   type NodeCall,
@@ -31,7 +30,6 @@ const ROUTE_ERRORS: readonly string[] = ['unavailable', 'not-found'];
 export interface FanoutRelayOptions {
   readonly node: string;
   readonly clock: Clock;
-  readonly registry: Pick<Registry, 'level'>;
   readonly raft: () => { status(): { leader: string | null; voters: readonly string[] } };
   readonly links: () => Pick<ClusterLinks, 'call' | 'isConnected'>;
 }
@@ -70,9 +68,9 @@ export class FanoutRelay {
 
   /** Returns the outcomes in the order of the calls, which must name each node at most once. Never rejects. */
   async gather(request: RelayRequest): Promise<Outcome[]> {
-    const { node, registry, raft, links, clock } = this.options;
+    const { node, raft, links, clock } = this.options;
     const { voters } = raft().status();
-    if (!supports(registry.level, 'fanout') || voters.includes(node)) return callDirectly(links(), clock, request);
+    if (voters.includes(node)) return callDirectly(links(), clock, request);
     const arrivals = new Map<string, { outcome: Outcome; atMs: number }>();
     const record = ({ node }: NodeCall, outcome: Outcome) => arrivals.set(node, { outcome, atMs: clock.nowMs() });
     const callAll = async (calls: readonly NodeCall[]) => {

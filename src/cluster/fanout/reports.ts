@@ -2,17 +2,11 @@
  * The reports from which the leader knows each node's status, and which volumes have clients there. They only save
  * calls: a node without a current report is called. They are kept in memory, and count for one term.
  */
-import { ArchipelagoError, type Clock, CoalescedRuns, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, CoalescedRuns, type VolumeId } from '../../base/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { Heartbeat } from '../protocol.ts';
-import {
-  type Attachments,
-  type ClientsQuery,
-  MAX_REPORTED_VOLUMES,
-  type MemberStatus,
-  type NodeReport,
-} from './methods.ts';
+import { type Attachments, MAX_REPORTED_VOLUMES, type MemberStatus, type NodeReport } from './methods.ts';
 
 /** A report expires after this many heartbeat intervals. */
 const REPORT_INTERVALS = 2.5;
@@ -21,7 +15,7 @@ export interface NodeReportsOptions {
   readonly node: string;
   readonly clock: Clock;
   readonly renewMs: number;
-  readonly registry: Pick<Registry, 'level' | 'node'>;
+  readonly registry: Pick<Registry, 'node'>;
   readonly raft: () => { status(): { leader: string | null; term: number } };
   readonly links: () => Pick<ClusterLinks, 'call' | 'isConnected'>;
   readonly status: () => MemberStatus;
@@ -56,10 +50,8 @@ export class NodeReports {
 
   /** Adds this node's report to a heartbeat for the current leader. It never delays the heartbeat. */
   addTo(heartbeat: Heartbeat): Heartbeat {
-    const { registry, raft } = this.options;
-    if (!supports(registry.level, 'fanout')) return heartbeat;
     this.refresh();
-    const { leader, term } = raft().status();
+    const { leader, term } = this.options.raft().status();
     if (leader === null || this.attachments?.livenessEpoch !== heartbeat.livenessEpoch) return heartbeat;
     this.recipient = { leader, term };
     return { ...heartbeat, report: this.reportOf(this.attachments, term) };
@@ -114,24 +106,11 @@ export class NodeReports {
     ]);
   }
 
-  clients(term: number, { ids, includesExpired }: ClientsQuery): [string, VolumeId[]][] {
+  clients(term: number, ids: readonly VolumeId[]): [string, VolumeId[]][] {
     const wanted = new Set(ids);
-    const reports = [...this.current(term), ...(includesExpired ? this.lastOfExpiredNodes() : [])];
-    return reports.flatMap(({ node, attachments }): [string, VolumeId[]][] =>
+    return this.current(term).flatMap(({ node, attachments }): [string, VolumeId[]][] =>
       attachments.ids === null ? [] : [[node, attachments.ids.filter((id) => wanted.has(id))]],
     );
-  }
-
-  /** A node that lost its lease in an earlier term may have sent a later report to another leader. */
-  private lastOfExpiredNodes(): NodeReport[] {
-    const { raft, registry } = this.options;
-    const { term } = raft().status();
-    return Array.from(this.received.values(), ({ report }) => report).filter((report) => {
-      const record = registry.node(report.node);
-      return (
-        report.term === term && record?.alive === false && record.livenessEpoch === report.attachments.livenessEpoch
-      );
-    });
   }
 
   /** Returns the recent reports of healthy nodes. Any other node may have clients that it could not register. */

@@ -1,6 +1,6 @@
 /**
- * Raises a new cluster to the newest feature level. Every registry begins at level 1, so that first members of
- * different versions can form a cluster.
+ * Raises a new cluster to the newest feature level. It is at the floor until then, so that first members of
+ * two consecutive versions can form a cluster.
  *
  * Only the founder raises it: the control process whose registration was the first in the cluster's history. No later
  * start is the founder, so a restart during a rolling upgrade never raises the level.

@@ -1,7 +1,7 @@
 /** Creates and redeems invitations. The registry stores only a hash of the secret, which is in the token. */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { InvitationView, OpenInvitation } from '../../api/admin.ts';
-import { ArchipelagoError, type Clock, supports } from '../../base/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import type { FirstMember, NodeConfig } from '../../daemon/config.ts';
 import type { NonMemberService } from '../../net/index.ts';
@@ -43,7 +43,7 @@ export class Invitations implements NonMemberService {
   }
 
   async invite({ expiresMs }: { expiresMs: number | null }): Promise<InvitationView> {
-    const { config, clock, registry } = this.options;
+    const { config, clock } = this.options;
     if (config.store.kind === 'memory') {
       throw new ArchipelagoError('conflict', "the store 'memory' takes one node only", {
         hint: "use the store 'file' for a cluster of several nodes",
@@ -58,7 +58,7 @@ export class Invitations implements NonMemberService {
     const expiresAt = new Date(expiresAtMs).toISOString();
     const members = this.tokenMembers();
     const isOfOneHost = config.store.kind === 'file' && !config.store.sharedDirectory;
-    const host = isOfOneHost && supports(registry.level, 'sharedDirectory') ? { host: bootId() } : {};
+    const host = isOfOneHost ? { host: bootId() } : {};
     return {
       id,
       token: encodeToken({

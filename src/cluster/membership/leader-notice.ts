@@ -1,6 +1,6 @@
 /** Reads the store's leader record, and on the leader keeps it current. */
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, type Clock, type Log, supports } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { Member } from '../cluster-links.ts';
 import type { DataChannel } from '../data-child.ts';
@@ -44,15 +44,9 @@ export class LeaderNotice {
 
   /** Must be called periodically. */
   step(isLeader: boolean): void {
-    const { hasJoined, registry, clock } = this.options;
+    const { hasJoined, clock } = this.options;
     if (!isLeader) this.nextCheckMs = Number.NEGATIVE_INFINITY;
-    else if (
-      hasJoined &&
-      supports(registry.level, 'placement') &&
-      !this.isChecking &&
-      clock.nowMs() >= this.nextCheckMs
-    )
-      void this.check();
+    else if (hasJoined && !this.isChecking && clock.nowMs() >= this.nextCheckMs) void this.check();
   }
 
   private async check(): Promise<void> {

@@ -11,14 +11,13 @@ import {
   serviceNodes,
   unitOf,
 } from '../../base/index.ts';
-import { lackingKey } from '../../daemon/shared-key.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { LATEST_LEVEL, propose, type Registry } from '../../registry/index.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import { addressedTo } from '../node-handlers.ts';
 import { removeSealed } from '../sealing.ts';
+import { isAtFloor } from './floor.ts';
 import type { Membership } from './membership.ts';
-import type { StoreHosts } from './store-hosts.ts';
 
 const BARRIER_TIMEOUT_MS = 5_000;
 const PROPOSE_TIMEOUT_MS = 10_000;
@@ -42,7 +41,6 @@ export interface MemberOperationsOptions {
   readonly registry: Registry;
   readonly links: ClusterLinks;
   readonly membership: Membership;
-  readonly hosts: Pick<StoreHosts, 'lackKey'>;
   readonly clock: Clock;
 }
 
@@ -203,9 +201,11 @@ export class MemberOperations {
     const { raft, links, registry, self } = this.options;
     const { peerId, controlAddresses } = links.member(name);
     const command = { type: 'removeNode', name, peerId, controlAddresses, force } as const;
-    await removeSealed({ node: self, registry, atNode: (...call) => links.call(...call) }, name, () =>
-      propose<'removeNode', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }),
-    );
+    const commit = () => propose<'removeNode', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
+    if (isAtFloor(registry))
+      await removeSealed({ node: self, registry, atNode: (...call) => links.call(...call) }, name, commit);
+    // A waiting node touches no volume. The command requests the seals, and the leader's worker makes them.
+    else await commit();
   }
 
   /** Resolves once the node is the leader. */
@@ -255,7 +255,7 @@ export class MemberOperations {
 
   /** Resolves to the new feature level. */
   async finishUpgrade(): Promise<{ level: number }> {
-    const { raft, registry, links, hosts } = this.options;
+    const { raft, registry, links } = this.options;
     // The barrier includes every version that a node has registered before this call.
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     const unknown = links.memberNames().filter((name) => registry.node(name) === null);
@@ -265,7 +265,6 @@ export class MemberOperations {
         hint,
       });
     }
-    if (hosts.lackKey) throw lackingKey();
     const command = { type: 'raiseLevel', level: LATEST_LEVEL } as const;
     return { level: await propose<'raiseLevel', object>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }) };
   }

@@ -8,6 +8,7 @@ import type { Configuration, CoreStatus, RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ClusterLinks, Member } from '../cluster-links.ts';
 import type { Standing } from '../joining.ts';
+import { isAtFloor } from './floor.ts';
 import type { LeaderNotice } from './leader-notice.ts';
 import { MemberHealth } from './member-health.ts';
 import { type MemberView, nextMembers } from './membership-plan.ts';
@@ -179,7 +180,7 @@ export class Membership {
   }
 
   private observe(): void {
-    const { self, raft, links, clock, hasLease, leaderNotice } = this.options;
+    const { self, raft, registry, links, clock, hasLease, leaderNotice } = this.options;
     const status = raft.coreStatus();
     const { leader, configuration } = status;
     const voting = votersIn(configuration);
@@ -188,6 +189,7 @@ export class Membership {
     // A learner has no election timeout, so its `leader` may have lost the leadership long ago.
     const hasLeader = leader === self || (leader !== null && links.isConnected(leader) && hasLease());
     if (this.mayDial) this.search.step(hasLeader);
+    if (!isAtFloor(registry)) return;
     if (leader !== null) this.placement.step();
     leaderNotice?.step(leader === self);
   }

@@ -1,5 +1,5 @@
 /** Publishes this node's host name, and its `zone` and `voter` settings, in the registry. */
-import { ArchipelagoError, type Clock, type Log, pause, supports } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, pause } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';
 
@@ -25,7 +25,7 @@ export class Placement {
     this.options = options;
   }
 
-  /** Must be called periodically: the feature level may rise, and a recovery may bring back an older record. */
+  /** Must be called periodically: a recovery may bring back an older record. */
   step(): void {
     if (this.isProposing) return;
     const proposal = this.isPublished() ? this.publishHost() : this.publish();
@@ -53,11 +53,11 @@ export class Placement {
     }
   }
 
-  /** Also true while the registry cannot hold the settings. */
+  /** Also true while the node has no record. */
   private isPublished(): boolean {
     const { self, config, registry } = this.options;
     const record = registry.node(self);
-    if (record === null || !supports(registry.level, 'placement')) return true;
+    if (record === null) return true;
     return record.zone === config.zone && (record.voter ?? true) === config.voter;
   }
 
@@ -65,8 +65,7 @@ export class Placement {
   private publishHost(): Promise<unknown> | null {
     const { self: name, host, registry, raft } = this.options;
     const record = registry.node(name);
-    if (host === undefined || !record?.alive || record.host === host || !supports(registry.level, 'hostNames'))
-      return null;
+    if (host === undefined || !record?.alive || record.host === host) return null;
     const command = { type: 'recordHost', name, host } as const;
     return propose<'recordHost', { timeoutMs: number }>(raft, command, { timeoutMs: TIMEOUT_MS });
   }

@@ -1,17 +1,15 @@
 /**
  * Checks that the hosts of a cluster may share its store. With a `file` store, either all nodes set
  * `store.sharedDirectory` or all run on one host: without the key, each host relies on its own page cache. Nodes
- * exchange the key and their boot id in the handshake, and refuse a mismatch. Up to feature level 2, a cluster that
- * spans hosts without the key keeps running and logs an error every minute.
+ * exchange the key and their boot id in the handshake, and refuse a mismatch.
  */
 import { z } from 'zod';
-import { ArchipelagoError, type Clock, type Log, supports, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { HOW_TO_SHARE, KEY, lackingKey } from '../../daemon/shared-key.ts';
 import type { HostAgreement, LinkState } from '../../net/index.ts';
 
-const WARN_EVERY_MS = 60_000;
 /** By then the compatible nodes are in service, so a node that is still refused is the one that differs. */
 const REFUSED_FOR_MS = 10_000;
 const POLL_MS = 1_000;
@@ -25,35 +23,18 @@ export type StoreAccess = z.output<typeof accessSchema>;
 export class StoreHosts implements HostAgreement {
   readonly announcement: StoreAccess | Record<string, never>;
   private readonly ours: StoreAccess | null;
-  private readonly level: () => number;
-  private readonly clock: Clock;
-  private readonly log: Log;
-  private warning: Timer | null = null;
 
-  constructor(
-    { store }: Pick<NodeConfig, 'store'>,
-    options: { level: () => number; clock: Clock; log: Log; bootId?: string },
-  ) {
+  constructor({ store }: Pick<NodeConfig, 'store'>, options: { bootId?: string } = {}) {
     const { sharedDirectory } = { sharedDirectory: false, ...store };
     this.ours = store.kind === 'file' ? { bootId: options.bootId ?? bootId(), sharedDirectory } : null;
     this.announcement = this.ours ?? {};
-    this.level = options.level;
-    this.clock = options.clock;
-    this.log = options.log;
-  }
-
-  /** True once a node on another host has been seen that uses the directory without the key. */
-  get lackKey(): boolean {
-    return this.warning !== null;
   }
 
   check(announcement: unknown): void {
     if (this.ours === null) return;
     const { success, data: theirs } = accessSchema.safeParse(announcement);
-    if (!success) {
-      this.checkOlder();
-      return;
-    }
+    // The peer has no directory store, which the store's own checks report.
+    if (!success) return;
     const { sharedDirectory } = this.ours;
     if (theirs.sharedDirectory !== sharedDirectory) {
       throw new ArchipelagoError(
@@ -64,31 +45,7 @@ export class StoreHosts implements HostAgreement {
         },
       );
     }
-    if (sharedDirectory || theirs.bootId === this.ours.bootId) return;
-    if (supports(this.level(), 'sharedDirectory')) throw lackingKey();
-    if (this.warning === null) this.warn();
-  }
-
-  /** Versions up to 0.2 ignore the key. */
-  private checkOlder(): void {
-    if (!this.ours?.sharedDirectory) return;
-    throw new ArchipelagoError(
-      'unsupported-version',
-      `an older version ignores ${KEY}, and uses the store's directory as if its host were the only one`,
-      {
-        hint: 'stop all nodes, and start them with the new version',
-      },
-    );
-  }
-
-  private warn(): void {
-    const { message, hint } = lackingKey();
-    this.log.error({ hint }, message);
-    this.warning = this.clock.setTimer(WARN_EVERY_MS, () => this.warn());
-  }
-
-  stop(): void {
-    this.warning?.cancel();
+    if (!sharedDirectory && theirs.bootId !== this.ours.bootId) throw lackingKey();
   }
 }
 

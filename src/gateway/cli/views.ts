@@ -10,6 +10,7 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
+import { describeWait, waitHint } from '../../api/floor.ts';
 import { formerNameText } from '../../api/text/former-names.ts';
 import { plural, REPLACED_LABEL } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
@@ -213,14 +214,15 @@ export function clusterReport(view: AssessedCluster, listed = view.nodes): strin
   ].join('\n\n');
 }
 
-export function upgradeReport({ nodes, level, latestLevel }: ClusterView): string {
+export function upgradeReport({ nodes, level, latestLevel, waitsFor }: ClusterView): string {
   const rows = nodes.map(({ name, up, version }) => [name, up ? 'yes' : 'NO', version || NOTHING]);
   const next =
     level < latestLevel
       ? `The cluster is at feature level ${level}; level ${latestLevel} is available. ` +
         'When all nodes run the new version:\n  archipelago cluster upgrade --finish'
       : `The cluster is at feature level ${level}, the newest.`;
-  return `${table(['NODE', 'UP', 'VERSION'], rows, [])}\n\n${next}`;
+  const wait = waitsFor && `This node ${describeWait(waitsFor)}.\nTo end the wait, ${waitHint(waitsFor)}.`;
+  return `${table(['NODE', 'UP', 'VERSION'], rows, [])}\n\n${wait ?? next}`;
 }
 
 /** `allocatedBytes` counts whole blocks, also a last block that extends beyond the end of the volume. */

@@ -1,4 +1,4 @@
-/** The order in which a new data process is put into use: the store, admission, and a new liveness epoch. */
+/** The order in which a new data process is put into use: the store, admission, the floor and a liveness epoch. */
 
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChannel } from '../../cluster/data-child.ts';
@@ -28,15 +28,17 @@ export async function activateDataProcess(node: Components, channel: DataChannel
   node.leaderNotice.use(channel);
   node.space.opened(started.store);
   await node.mountCheck?.begin(channel);
-  await node.membership.placement.publishBeforeStart();
-  node.clientNotes.processStarted();
-  const livenessEpoch = await node.liveness.begin(channel, {
+  const start = {
     type: 'startNode',
     name: config.name,
     peerId: node.links.ownPeerId,
     controlAddresses: advertisedAddresses(config, 'control', node.links.addresses),
     dataAddresses: advertisedAddresses(config, 'data', started.addresses),
     version: VERSION,
-  });
+  } as const;
+  await node.floor.raise(start);
+  await node.membership.placement.publishBeforeStart();
+  node.clientNotes.processStarted();
+  const livenessEpoch = await node.liveness.begin(channel, start);
   node.initialLevel?.registered(livenessEpoch);
 }

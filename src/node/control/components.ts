@@ -11,6 +11,7 @@ import type { NodeLeases } from '../../cluster/leases/leases.ts';
 import { NodeLiveness } from '../../cluster/leases/liveness.ts';
 import { RaftAdmission } from '../../cluster/membership/admission.ts';
 import { exitRefused } from '../../cluster/membership/exits.ts';
+import { Floor } from '../../cluster/membership/floor.ts';
 import { InitialLevel } from '../../cluster/membership/initial-level.ts';
 import { Invitations } from '../../cluster/membership/invitations.ts';
 import { LastAddresses } from '../../cluster/membership/last-addresses.ts';
@@ -68,6 +69,7 @@ export class Components {
   readonly liveness: NodeLiveness;
   readonly fanout: Fanout;
   readonly mountCheck: MountCheck | null;
+  readonly floor: Floor;
   readonly initialLevel: InitialLevel | null;
 
   readonly child: DataChild;
@@ -121,7 +123,8 @@ export class Components {
     this.events = new NodeEvents({ ...shared, raft, links });
     this.audit = new AuditLog(shared);
     this.addresses = new LastAddresses(config.dataDirectory, () => this.registry.nodes(), log, home);
-    this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
+    this.hosts = new StoreHosts(config);
+    this.floor = new Floor({ ...shared, propose, barrier });
     const membership = () => this.membership ?? null;
     this.invitations = new Invitations({ ...shared, raft: () => this.raft ?? null, links, membership });
     this.admission = new RaftAdmission(config, log, raft, (error) => exitRefused(this, error));
@@ -196,9 +199,12 @@ export class Components {
     this.initialLevel?.registryChanged(change);
     this.objectGateway.registryChanged(change);
     if (change.kind === 'collection') this.objectGateway.collected();
-    if (change.kind === 'level') this.links.replan();
-    if (change.kind === 'users' || change.kind === 'reset') this.objectGateway.update();
+    if (change.kind === 'users' || change.kind === 'level' || change.kind === 'reset') this.updateGateway();
     if (change.kind === 'node' || change.kind === 'nodeRemoved' || change.kind === 'reset') this.membershipChanged();
+  }
+
+  updateGateway(): void {
+    if (this.floor.isReached) this.objectGateway.update();
   }
 
   private membershipChanged(): void {

@@ -26,7 +26,7 @@ export async function startLinks(node: Components): Promise<void> {
     handlers: nodeMethods(node),
     nonMembers: node.invitations,
     agreement: node.hosts,
-    topology: () => topologyOf(node.registry, node.raft, node.membership?.hintedVoters()),
+    topology: () => topologyOf(node.raft, node.membership?.hintedVoters()),
     isExpired: (name) => node.registry.node(name)?.alive === false,
   });
 }
@@ -96,7 +96,7 @@ export function startMembership(node: Components): void {
     log,
     onRemoved: (reportedBy) => exitRemoved(node, reportedBy),
   });
-  node.members = new MemberOperations({ ...shared, membership: node.membership, hosts: node.hosts });
+  node.members = new MemberOperations({ ...shared, membership: node.membership });
   endWhenRefused({
     states: () => links.states(),
     isInService: node.isReady,

@@ -1,5 +1,6 @@
 /** Connects the admin API and the metrics to the components. */
 
+import { SERVED_WHILE_WAITING } from '../../api/floor.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import { runJob } from '../../daemon/job/run.ts';
 import { VERSION } from '../../daemon/version.ts';
@@ -11,6 +12,7 @@ import { NodeMetrics } from '../../services/metrics/metrics.ts';
 import { clusterStatus } from '../../services/nodes/cluster-status.ts';
 import { adminGate } from '../../services/tokens/gate.ts';
 import type { Components } from './components.ts';
+import { guardedByFloor } from './floor-guard.ts';
 
 export async function serveHttp(node: Components): Promise<void> {
   const { config, raft, links, services, log } = node;
@@ -19,7 +21,7 @@ export async function serveHttp(node: Components): Promise<void> {
   const status = () => clusterStatus(cluster, node);
   const health = new HealthMonitor({ cluster, clusterId: config.clusterId, raft, links, clocks, status });
   node.health = health;
-  const handlers = services.createAdmin({
+  const unguarded = services.createAdmin({
     health,
     raft,
     links,
@@ -35,6 +37,7 @@ export async function serveHttp(node: Components): Promise<void> {
     gatewayProbe: () => node.prober?.probes().gateway,
     layOut: (request, job) => node.objectGateway.layOut(request, job),
   });
+  const handlers = guardedByFloor(node.floor, unguarded, SERVED_WHILE_WAITING);
   node.events.addFeeds(handlers);
   const { socket: socketPath, access, listen, tokenFile } = config.http;
   const metrics = createMetrics(node, health);

@@ -56,7 +56,7 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
     throw error;
   }
   process.on('SIGHUP', () => reload(node));
-  void notifyWhenReady(node.isReady, systemClock, log);
+  void notifyWhenReady(node.isReady, () => node.floor.wait, systemClock, log);
   await raiseDiskPriority(log);
   log.info({ signal: await (options.whenToStop?.(signal) ?? signal) }, 'stopping: handing volumes over');
   await stop(node);
@@ -79,14 +79,14 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   startLeases(node);
   node.registry.onChange((change) => node.registryChanged(change));
   removeBasesAfterAdoption(localBasesOf(config), node.registry, log);
-  node.objectGateway.update();
+  node.updateGateway();
   await serveHttp(node);
   saveCompiledModules();
   warnOfUnreachableSockets(config, log);
   new NbdAlias(config).publish(log, loadConfig);
   node.prober.start();
   // Not earlier, because a scheduled backup calls the admin API.
-  services.workers.start();
+  void node.floor.whenReached().then(() => services.workers.start());
   // Not awaited: it needs a quorum, and the admin API must respond without one.
   void node.child
     .start()
@@ -96,7 +96,6 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
 
 /** The components that have started would keep the process alive, and its parent waiting. */
 async function abandonStart(node: Components): Promise<void> {
-  node.hosts.stop();
   node.events.recorder.stop();
   node.membership?.stop();
   await node.raft?.stop();

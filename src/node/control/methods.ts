@@ -4,6 +4,7 @@ import { nodeHandlers } from '../../cluster/node-handlers.ts';
 import type { NodeMethods } from '../../cluster/protocol.ts';
 import type { Handlers } from '../../rpc/index.ts';
 import type { Components } from './components.ts';
+import { guardedByFloor } from './floor-guard.ts';
 
 /** The timeout of the read barrier in `settle`. */
 const SETTLE_TIMEOUT_MS = 2000;
@@ -16,7 +17,7 @@ export function nodeMethods(node: Components): Handlers<NodeMethods> {
     request: node.child.request,
     barrier: () => node.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
     handlers: {
-      ...node.services.methods,
+      ...guardedByFloor(node.floor, node.services.methods, ['drainState']),
       ...node.fanout.methods,
       status: () => node.reporter.status(),
       eventHistory: (request) => node.events.recorder.serve(request),

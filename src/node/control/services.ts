@@ -136,7 +136,6 @@ function createDrain(options: ServicesOptions, cluster: ClusterAccess) {
       if (drainMark.mode === undefined) throw drainEndedError(node);
       return { node, ...drained };
     },
-    resume: () => drainMark.clear(),
     drainTask: (query) => draining.tasks.status(query),
     drainState: () => draining.state,
   } satisfies Partial<Handlers<NodeMethods>>;

@@ -38,7 +38,7 @@ export class ControlNotices {
   private readonly index: Receivers['index'];
   private readonly routes: Receivers['routes'];
   private readonly writers: Receivers['writers'];
-  private readonly peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>;
+  private readonly peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
   private readonly servers: readonly Pick<NbdServer, 'checkSizes' | 'checkAccess'>[];
@@ -46,7 +46,7 @@ export class ControlNotices {
   constructor(
     volumes: Volumes,
     { index, routes, writers }: Receivers,
-    peers: Pick<Peers, 'replaceAll' | 'setLevel' | 'update' | 'remove'>,
+    peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
     servers: readonly Pick<NbdServer, 'checkSizes' | 'checkAccess'>[],
@@ -108,7 +108,6 @@ export class ControlNotices {
 
   private setLevel(level: number): void {
     this.level = level;
-    this.peers.setLevel(level);
     this.writers?.reconcile();
   }
 

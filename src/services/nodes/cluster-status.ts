@@ -6,6 +6,7 @@ import { majorityZone } from '../../api/zones.ts';
 import { tcpAddress } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import { isAtFloor, olderMembers } from '../../cluster/membership/floor.ts';
 import { endpointOf } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RaftNode } from '../../raft/index.ts';
@@ -35,7 +36,7 @@ export async function clusterStatus(
     const host = status?.host ?? registry.node(name)?.host;
     const endpoint = endpointOf(registry.node(name)?.controlAddresses ?? controlAddresses);
     const { zone, voter, drained: recorded } = registry.node(name) ?? {};
-    // A plain drain ends with the node's process, and the registry has it only from level 5 on.
+    // A plain drain ends with the node's process, and may not be published yet.
     const drained = recorded === 'maintenance' ? recorded : status && (recorded ?? status.drained);
     return {
       name,
@@ -63,6 +64,7 @@ export async function clusterStatus(
   const copyBehindMs = statuses.get(leader ?? '')?.store?.copyBehindMs;
   // A learner has no election timeout, so it keeps reporting a leader that has failed.
   const quorum = leader !== null && (leader === cluster.node || links.isConnected(leader));
+  const waitsFor = isAtFloor(registry) ? [] : olderMembers(nodes);
   return {
     leader,
     term,
@@ -71,6 +73,7 @@ export async function clusterStatus(
     ...(crowded && { majorityZone: crowded }),
     level: registry.level,
     latestLevel: LATEST_LEVEL,
+    ...(waitsFor.length > 0 && { waitsFor }),
     volumes: volumes + snapshots,
     snapshots,
     objectIndex: objectIndexState(registry.table(), nodes, quorum),

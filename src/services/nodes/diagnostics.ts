@@ -6,7 +6,7 @@
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
 import type { ClockReading } from '../../api/health/rules/clock.ts';
-import { type Clock, supports } from '../../base/index.ts';
+import type { Clock } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { FanoutRelay } from '../../cluster/fanout/relay.ts';
 import type { LeaderWorkers } from '../../cluster/leader-workers.ts';
@@ -24,7 +24,7 @@ const MAX_SYNC_AGE_MS = 15 * 60_000;
 
 export interface DiagnosticsOptions {
   readonly config: Pick<NodeConfig, 'name' | 'file' | 'gc' | 'http' | 'objects'>;
-  readonly registry: Pick<Registry, 'level' | 'collection' | 'removals' | 'nodes'>;
+  readonly registry: Pick<Registry, 'collection' | 'removals' | 'nodes'>;
   readonly links: () => Pick<ClusterLinks, 'memberNames'>;
   readonly relay: Pick<FanoutRelay, 'gather'>;
   readonly workers: Pick<LeaderWorkers, 'status'>;
@@ -80,8 +80,8 @@ export class Diagnostics {
 
   /** Omits the nodes that do not respond, which `doctor` reports. */
   private async measurePeers(nodes: readonly string[], timeoutMs: number): Promise<NodeDiagnostics[]> {
-    const { config, registry, relay, clock } = this.options;
-    const names = supports(registry.level, 'diagnostics') ? nodes.filter((name) => name !== config.name) : [];
+    const { config, relay, clock } = this.options;
+    const names = nodes.filter((name) => name !== config.name);
     const calls = names.map((node) => ({ node, parameters: {} }));
     const outcomes = await relay.gather({ method: 'measure', calls, timeoutMs });
     const endMs = clock.wallMs();

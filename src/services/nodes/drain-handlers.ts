@@ -2,11 +2,11 @@
 
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, FEATURES, requireFeature, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, retryUntil } from '../../base/index.ts';
 import { type ClusterAccess, OWNER_TIMEOUT_MS, RETRY_MS, unknownNode } from '../../cluster/cluster-access.ts';
 import { addressedTo } from '../../cluster/node-handlers.ts';
 import { runTask } from '../../daemon/tasks.ts';
-import { type NodeRecord, resumptionsOf, supportsLevel } from '../../registry/index.ts';
+import { type NodeRecord, resumptionsOf } from '../../registry/index.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { drainCompletely } from './drain.ts';
 
@@ -19,7 +19,6 @@ export function drainHandlers(cluster: ClusterAccess) {
     async resumeNode({ body }, { signal }) {
       const record = await findNode(cluster, body.node ?? cluster.node);
       refuseAbandoned(signal);
-      const resume = supports(cluster.registry.level, 'maintenance') ? resumeInRegistry : resumeAtNode;
       return { node: record.name, wasDrained: await resume(cluster, record) };
     },
   } satisfies Partial<AdminHandlers>;
@@ -43,7 +42,6 @@ async function drain(cluster: ClusterAccess, node: string, job: JobControl) {
 async function beginMaintenance(cluster: ClusterAccess, node: string, job: JobControl) {
   const { registry, clock } = cluster;
   const resumptions = resumptionsOf(await findNode(cluster, node));
-  requireFeature(registry.level, 'maintenance', 'a drain with --maintenance');
   job.signal.throwIfAborted();
   const { alive } = await cluster.propose({ type: 'beginMaintenance', name: node, resumptions });
   const drainBatch = batchesOf(cluster, node, resumptions, job);
@@ -53,7 +51,8 @@ async function beginMaintenance(cluster: ClusterAccess, node: string, job: JobCo
     const { code } = ArchipelagoError.from(error, `draining ${node}`);
     const wait = { clock, timeoutMs: OWNER_TIMEOUT_MS, intervalMs: RETRY_MS, signal: job.signal };
     const ownsNothing = () => registry.volumesOf(node).every(({ owner }) => owner === null);
-    if ((code === 'unavailable' || code === 'timeout') && (await retryUntil(wait, ownsNothing))) return nothing;
+    if ((code === 'unavailable' || code === 'timeout') && (await retryUntil(wait, ownsNothing)))
+      return { ...nothing, left: 0 };
     throw error;
   };
   return alive ? drainCompletely((before) => drainBatch(before).catch(unlessDown), job) : nothing;
@@ -73,19 +72,10 @@ function batchesOf(cluster: ClusterAccess, node: string, resumptions: number, jo
   };
 }
 
-async function resumeInRegistry(cluster: ClusterAccess, record: NodeRecord): Promise<boolean> {
+async function resume(cluster: ClusterAccess, record: NodeRecord): Promise<boolean> {
   const { name, alive, drained } = record;
   await cluster.propose({ type: 'resumeNode', name, resumptions: resumptionsOf(record) });
   // The next drain of another node must already find this one serving.
   if (alive) await cluster.tryNode(name, 'settle', {});
   return drained !== undefined;
-}
-
-function resumeAtNode(cluster: ClusterAccess, { name, version }: NodeRecord): Promise<boolean> {
-  if (!supportsLevel(version, FEATURES.maintenance)) {
-    throw new ArchipelagoError('conflict', `node ${name} runs version ${version}, which cannot be resumed`, {
-      hint: 'it accepts volumes already, and the object index after a restart',
-    });
-  }
-  return cluster.atNode(name, 'resume', addressedTo(cluster.registry, name));
 }

@@ -1,8 +1,8 @@
 /**
  * Whether this node is drained. The registry decides on maintenance. A plain drain is kept in this process, so that it
- * works at every feature level and ends with a restart; from level 5 on it is also published in the registry.
+ * needs no quorum and ends with a restart, and is also published in the registry.
  */
-import { type Log, supports } from '../../base/index.ts';
+import type { Log } from '../../base/index.ts';
 import type { DataChannel } from '../../cluster/data-child.ts';
 import type { Propose } from '../../cluster/proposing.ts';
 import type { DrainBinding } from '../../cluster/protocol.ts';
@@ -27,7 +27,7 @@ export class DrainMark {
   constructor(options: DrainMarkOptions) {
     this.options = options;
     options.registry.onChange(({ kind }) => {
-      if (kind === 'node' || kind === 'level' || kind === 'reset') this.propagate();
+      if (kind === 'node' || kind === 'reset') this.propagate();
     });
   }
 
@@ -51,14 +51,6 @@ export class DrainMark {
     this.propagate();
   }
 
-  /** Ends a plain drain below level 5. Returns true if there was one. */
-  clear(): boolean {
-    const wasDrained = this.mode !== undefined;
-    this.drainedAfter = null;
-    this.propagate();
-    return wasDrained;
-  }
-
   private get record(): NodeRecord | null {
     return this.options.registry.node(this.options.node);
   }
@@ -71,10 +63,9 @@ export class DrainMark {
   }
 
   private publish(): void {
-    const { registry, propose, log } = this.options;
+    const { propose, log } = this.options;
     const { record } = this;
     if (record === null || record.drained || record === this.publishedFor) return;
-    if (!supports(registry.level, 'maintenance')) return;
     this.publishedFor = record;
     const { name, livenessEpoch } = record;
     propose<'noteDrain'>({ type: 'noteDrain', name, livenessEpoch, resumptions: resumptionsOf(record) }).catch(

@@ -83,7 +83,7 @@ export async function drainCompletely(
   job?: Pick<JobControl, 'signal' | 'progress'>,
 ): Promise<{ node: string; moved: number }> {
   for (let before = 0; ; ) {
-    const { node, moved, left = 0 } = await request(before);
+    const { node, moved, left } = await request(before);
     before += moved;
     if (job) job.progress = { done: before, total: before + left, unit: 'volumes' };
     if (left === 0) return { node, moved: before };

@@ -1,6 +1,6 @@
 /** Finds nodes by their hosts, for orchestrators that name only the host of a guest. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 
 export function hostHandlers(cluster: ClusterAccess) {
@@ -8,7 +8,6 @@ export function hostHandlers(cluster: ClusterAccess) {
   /** Omits a node that has not recorded its host yet. */
   async function nodesByHost() {
     await cluster.barrier();
-    requireFeature(registry.level, 'hostNames', 'finding the node of a host');
     const nodes = registry.nodes().filter(({ host }) => host !== undefined);
     return Map.groupBy(nodes, ({ host }) => host!.toLowerCase());
   }

@@ -2,7 +2,7 @@
  * Deletes what removed nodes that never voted leave behind (ADR 68): first the status record in the store, and then
  * the registry's record, which is the only reference to it.
  */
-import { crc32, supports } from '../../base/index.ts';
+import { crc32 } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
@@ -35,7 +35,6 @@ export class RemovedNodeSweeper implements LeaderWorker {
   /** `checksums` has the status records of the previous run. A node that still runs would write its record again. */
   private async sweep(tenure: Tenure, checksums: Map<string, number | null>): Promise<void> {
     const { cluster, request } = this.options;
-    if (!supports(cluster.registry.level, 'forgottenNodes')) return;
     const previous = new Map(checksums);
     checksums.clear();
     const names: string[] = [];

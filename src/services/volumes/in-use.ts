@@ -51,7 +51,7 @@ export async function refuseInUse(
     if (stalled !== undefined) throw unreachableError(record, stalled);
     // A guest that reconnects finds a removed volume missing, but would not notice a revert or a shrink.
     if (command === 'remove') return stats;
-    const serving = await cluster.stranded.findAmong(expired, record.id);
+    const serving = expired.find((node) => cluster.registry.clientNodesOf(record.id).includes(node));
     if (serving !== undefined) throw unreachableError(record, serving);
     const restarted = history.restartedNode();
     if (restarted !== undefined) throw restartedError(record, restarted);

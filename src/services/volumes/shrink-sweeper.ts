@@ -71,8 +71,10 @@ export class ShrinkSweeper implements LeaderWorker {
 
   /** A takeover would stop the guest of an isolated owner (ADR 32). */
   private mayBeServed({ id, expiredOwners = [] }: VolumeRecord): boolean {
-    const { registry, stranded } = this.cluster;
+    const { registry } = this.cluster;
     if (this.unused.has(id)) return false;
-    return expiredOwners.some((node) => registry.node(node)?.alive === false && stranded.mayBeAt(node, id));
+    return expiredOwners.some(
+      (node) => registry.node(node)?.alive === false && registry.clientNodesOf(id).includes(node),
+    );
   }
 }

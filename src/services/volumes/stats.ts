@@ -52,11 +52,13 @@ export async function requestStats(
 
 /** Returns the failed nodes that may have clients of a volume, or its open map. */
 export function unresponsiveNodesOf(
-  { registry, stranded }: ClusterAccess,
+  { registry }: ClusterAccess,
   { id, owner }: VolumeRecord,
   failed: readonly Omit<FailedNode, 'error'>[],
 ): string[] {
   const matters = ({ node, reported }: Omit<FailedNode, 'error'>) =>
-    registry.node(node)?.alive ? owner?.node === node || (reported?.includes(id) ?? true) : stranded.mayBeAt(node, id);
+    registry.node(node)?.alive
+      ? owner?.node === node || (reported?.includes(id) ?? true)
+      : registry.clientNodesOf(id).includes(node);
   return failed.filter(matters).map(({ node }) => node);
 }

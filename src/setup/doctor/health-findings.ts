@@ -28,6 +28,7 @@ const UPGRADE: Presentation = { check: 'versions', reason: 'The features of the 
 
 const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'node-starting': { check: 'quorum', reason: 'It cannot serve clients yet.' },
+  'upgrade-blocked': { check: 'quorum' },
   'no-quorum': { check: 'quorum' },
   'no-leader': { check: 'quorum' },
   'store-unresponsive': { check: 'store' },

@@ -2,7 +2,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { AdminClient } from '../../api/client/client.ts';
-import { type Clock, supports, writeAtomically } from '../../base/index.ts';
+import { type Clock, writeAtomically } from '../../base/index.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 
 /**
@@ -20,9 +20,8 @@ export async function finishNewCluster({ http, dataDirectory }: NodeConfig, cloc
   const client = new AdminClient(http.socket, clock);
   const { level, latestLevel, nodes, trash } = await client.request('clusterStatus');
   if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
-  const hasTrash = supports(level, 'trash') || nodes.length === 1;
   // An operator may have set another retention since an interrupted run.
-  if (hasTrash && trash === undefined)
+  if (trash === undefined)
     await client.request('setTrashRetention', { body: { retentionMs: TRASH_RETENTION_HOURS * 3_600_000 } });
   rmSync(join(dataDirectory, UNFINISHED_FILE));
 }

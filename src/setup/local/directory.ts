@@ -31,8 +31,6 @@ export interface ClusterShape {
   listen: string | null;
   /** For the `file` store only. Null puts the store in the data directory. */
   storeDirectory: string | null;
-  /** Earlier versions must be able to run the cluster, and they refuse a node.toml with `[files]`. */
-  keepLevel?: boolean | undefined;
 }
 
 /** The command-line options. Omitted ones are null. */
@@ -44,7 +42,6 @@ export interface ShapeOptions {
   keyFile?: string | undefined;
   listen: string | null;
   storeDirectory: string | null;
-  keepLevel?: boolean;
 }
 
 const DEFAULT_NODES = 3;
@@ -143,17 +140,12 @@ function newShape(wanted: ShapeOptions): ClusterShape {
   if (store === 'rados' && wanted.ceph.conf === null)
     throw new ArchipelagoError('invalid-argument', 'the store rados needs --ceph-conf FILE');
   if (store !== 'rados') for (const { option } of cephOptions(wanted.ceph)) throw notForStore(option, store);
-  const { ceph, diskCache, listen, storeDirectory, keepLevel } = wanted;
+  const { ceph, diskCache, listen, storeDirectory } = wanted;
   if (listen !== null && nodes !== 1) {
     const hint = 'add --nodes 1; nodes on other hosts can then join it';
     throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that starts with one node', { hint });
   }
   if (storeDirectory !== null && store !== 'file') throw notForStore('--store-directory', store);
-  if (keepLevel && wanted.keyFile !== undefined) {
-    throw new ArchipelagoError('invalid-argument', 'no earlier version can open an encrypted store', {
-      hint: 'omit --keep-level or --key-file',
-    });
-  }
   return {
     nodes,
     store,
@@ -162,7 +154,6 @@ function newShape(wanted: ShapeOptions): ClusterShape {
     ...keyFileKeys(wanted.keyFile, store),
     listen: listen === null ? null : parseListenAddress(listen, '--listen'),
     storeDirectory,
-    keepLevel,
   };
 }
 
@@ -195,7 +186,7 @@ async function createDirectory(
     });
   }
   for (const [index, member] of members.entries()) {
-    const files = shape.keepLevel ? {} : { files: { listen: `${host}:${ports[3 * shape.nodes + index]}` } };
+    const files = { files: { listen: `${host}:${ports[3 * shape.nodes + index]}` } };
     // An object gateway that other hosts can reach needs a certificate, which the operator must provide.
     const objects = shape.listen === null ? { ...files, objects: { listen: `${host}:${ports[3 * index + 2]}` } } : {};
     writeAtomically(

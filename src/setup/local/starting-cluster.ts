@@ -5,6 +5,7 @@
 
 import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
+import { describeWait, waitHint } from '../../api/floor.ts';
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
 import { wasRemoved } from '../../daemon/layout.ts';
 import type { ClusterEnvironment, Daemon, LocalNode } from './daemons.ts';
@@ -104,7 +105,10 @@ export class StartingCluster {
       const stage = view.leader === null ? 'noLeader' : !view.quorum ? 'noQuorum' : !hasLease ? 'noLease' : 'ready';
       // A node whose store refuses it takes no part in elections.
       const cause = view.nodes.find((each) => each.name === name)?.probes?.dataProcess.error;
-      this.monitor.setStage(name, stage, cause ?? null);
+      // The nodes that this call has started register their new version in a moment.
+      const older = view.waitsFor?.filter((each) => !this.daemons.some(({ node }) => node.paths.name === each.name));
+      const wait = older?.length ? `it ${describeWait(older)}: ${waitHint(older)}` : null;
+      this.monitor.setStage(name, stage, cause ?? wait);
       return stage === 'ready' ? view : null;
     } catch (error) {
       const { code, message } = ArchipelagoError.from(error, `node ${name}`);

@@ -14,7 +14,6 @@ const recordOfB = (incarnation: number) => ({ incarnation, name: 'b', peerId: 'p
 function leaderA(stored: Stored) {
   const harness = new RegistryHarness();
   harness.startNode('a');
-  harness.do({ type: 'raiseLevel', level: 4 });
   harness.do({ type: 'recover', incarnation: 1 });
   const clock = new ManualClock();
   const notice = new LeaderNotice({ self: 'a', hasJoined: true, registry: harness.registry, clock, log: silentLog });

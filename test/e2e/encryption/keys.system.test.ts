@@ -168,7 +168,6 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
       [['/dev/null'], 'more than once'],
       [['/dev/stdin'], 'more than once'],
       [[file, '--store', 'memory'], 'has no --key-file'],
-      [[file, '--keep-level'], 'no earlier version'],
       [[writeKey(cluster, 'store/key'), '--store-directory', store], 'inside the store'],
     ];
     for (const [args, text] of cases) expect(await up(...args)).toMatchObject(refusal(text));

@@ -1,74 +1,37 @@
 /** The data that each release has written still opens. `test/releases` has it, so these tests need no git history. */
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { gatewayOrigins } from '../../../chaos/process/file-service.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
-import { NbdClient } from '../../../src/nbd/client.ts';
-import { LATEST_LEVEL } from '../../../src/registry/levels.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL } from '../../../src/registry/levels.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
-import { type Cluster, newCluster, startCluster } from '../support/cluster.ts';
+import { newCluster, startCluster } from '../support/cluster.ts';
 import { run } from '../support/processes.ts';
+import {
+  CREDENTIALS,
+  checksums,
+  expectData,
+  expectNoRefusedCommand,
+  hashAt,
+  hashObject,
+  hashVolume,
+  having,
+  RELEASES,
+  SAMPLES,
+  unpack,
+  unpackCluster,
+} from '../support/samples.ts';
 import { eventually } from '../support/wait.ts';
 
-const RELEASES = join(import.meta.dirname, '../../releases');
-const SAMPLES = readdirSync(RELEASES).filter((name) => existsSync(join(RELEASES, name, 'volumes.sha256')));
-const CREDENTIALS = { 'x-auth-user': 'demo:test', 'x-auth-key': 'release-test-key-0123456789' };
-const READ_BYTES = 4 << 20;
-
-const having = (file: string) => SAMPLES.filter((sample) => existsSync(join(RELEASES, sample, file)));
-const unpack = (sample: string, archive: string, directory: string, ...options: string[]) =>
-  run('tar', ['-xzf', join(RELEASES, sample, archive), '-C', directory, ...options]);
-
-/** Returns the lines of a list, each as a checksum and the words that name its subject. */
-function checksums(sample: string, list: string): [checksum: string, ...words: string[]][] {
-  const file = join(RELEASES, sample, `${list}.sha256`);
-  const lines = existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
-  return lines.map((line) => line.split(' ') as [string]);
-}
-
-const hashVolume = (cluster: Cluster, name: string) => hashAt(cluster.uri(name, 'n1'));
-
-async function hashAt(uri: string): Promise<string> {
-  const client = await NbdClient.connect(uri);
-  const hash = createHash('sha256');
-  for (let offset = 0; offset < client.sizeBytes; offset += READ_BYTES)
-    hash.update(await client.read(offset, Math.min(READ_BYTES, client.sizeBytes - offset)));
-  await client.close();
-  return hash.digest('hex');
-}
-
-async function hashObject(cluster: Cluster, path: string, credentials = CREDENTIALS): Promise<string> {
-  const origin = gatewayOrigins(cluster)[0];
-  const response = await eventually(`the gateway serves ${path}`, async () => {
-    // The gateway may not be listening yet.
-    const session = await fetch(`${origin}/auth/v1.0`, { headers: credentials }).catch(() => null);
-    const headers = { 'x-auth-token': session?.headers.get('x-auth-token') ?? '' };
-    const object = session?.ok ? await fetch(`${origin}/v1/AUTH_demo/${path}`, { headers }) : null;
-    return object?.ok ? object : null;
-  });
-  return createHash('sha256')
-    .update(await response.bytes())
-    .digest('hex');
-}
-
-async function expectData(cluster: Cluster, sample: string): Promise<void> {
-  for (const [checksum, name] of checksums(sample, 'volumes'))
-    expect(await hashVolume(cluster, name!), name).toBe(checksum);
-  for (const [checksum, bucket, ...name] of checksums(sample, 'objects'))
-    expect(await hashObject(cluster, `${bucket}/${name.join(' ')}`), String(name)).toBe(checksum);
-}
-
 async function expectCluster(sample: string, state: string): Promise<void> {
-  const cluster = await newCluster(async (directory) => {
-    await unpack(sample, `${state}.tgz`, directory, '--strip-components=1');
-  });
-  cluster.isEncrypted = false;
+  const cluster = await unpackCluster(sample, state);
   await cluster.up('--keep-level');
+  expect(await cluster.status()).toMatchObject({ level: FLOOR_LEVEL });
   await expectData(cluster, sample);
+  expectNoRefusedCommand(cluster);
   expect(await cluster.json('cluster', 'upgrade', '--finish')).toEqual({ level: LATEST_LEVEL });
   await cluster.killAll();
   await cluster.up();
@@ -80,11 +43,11 @@ async function expectCluster(sample: string, state: string): Promise<void> {
 }
 
 requireTools(['tar'])('the data of a release', () => {
-  it('opens after a kill of the previous one', () => expectCluster('0.7.0', 'killed'));
+  it.each(['0.3.0', '0.7.0'])('opens after a kill of %s', (sample) => expectCluster(sample, 'killed'));
 
   longOnly(describe)('in every state', () => {
     it.each(SAMPLES.flatMap((sample) => ['stopped', 'killed'].map((state) => [sample, state] as const)))(
-      'opens from %s, %s, before and after the level is raised',
+      'opens from %s, %s, at the floor and at the latest level',
       expectCluster,
     );
 

@@ -380,6 +380,8 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     level: 1,
     latestLevel: 2,
     volumes: 0,
+    snapshots: 0,
+    objectIndex: { state: 'unused', node: null },
     store: { kind: 'memory', location: '', usedBytes: 0, availableBytes: null },
   };
   const state: State = Object.assign(implementations, {

@@ -22,7 +22,18 @@ it('fits the status of a cluster into 100 columns', () => {
   );
   const store = { kind: 'file', location: '/mnt', usedBytes: 80, availableBytes: 20 };
   const report = clusterReport(
-    assessed({ leader: 'n1', term: 1, quorum: true, nodes, level: 4, latestLevel: 4, volumes: 0, store }),
+    assessed({
+      leader: 'n1',
+      term: 1,
+      quorum: true,
+      nodes,
+      level: 4,
+      latestLevel: 4,
+      volumes: 0,
+      snapshots: 0,
+      objectIndex: { state: 'unused', node: null } as const,
+      store,
+    }),
   );
   const row = report.split('\n').at(-1)!;
   expect(row).toMatch(/^storage-host-02 .* …eQAJU5SA$/);

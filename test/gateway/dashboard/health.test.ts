@@ -48,7 +48,18 @@ function sentenceOf(letters: string, input: Partial<HealthInput> = {}): string {
   const node = { peerId: '', role: 'voter', up: true, lease: true, volumes: 0, version: '0.5.0' } as const;
   const pids = { control: null, data: [] };
   const nodes = [...letters].map((letter, index) => ({ ...node, pids, name: `n${index + 1}`, ...NODE_KINDS[letter] }));
-  const cluster = { leader: 'n1', term: 1, quorum: true, nodes, level: 5, latestLevel: 5, volumes: 0, store: STORE };
+  const cluster = {
+    leader: 'n1',
+    term: 1,
+    quorum: true,
+    nodes,
+    level: 5,
+    latestLevel: 5,
+    volumes: 0,
+    snapshots: 0,
+    objectIndex: { state: 'unused', node: null } as const,
+    store: STORE,
+  };
   const { title, detail } = summarizeHealth({
     connection: 'live',
     isLagging: false,

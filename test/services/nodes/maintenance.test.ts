@@ -12,8 +12,8 @@ class Write extends VolumeIo {
   }
 }
 
-async function setUp(level = 5) {
-  const slow = await newSlowCluster(level);
+async function setUp() {
+  const slow = await newSlowCluster();
   const { api, cluster, registry, time } = slow;
   return {
     ...slow,
@@ -30,9 +30,9 @@ async function setUp(level = 5) {
   };
 }
 
-describe.each([4, 5])('at level %i, a drained node', (level) => {
+describe('a drained node', () => {
   test('is the last choice of later drains', async () => {
-    const { attach, drain, owner } = await setUp(level);
+    const { attach, drain, owner } = await setUp();
     await attach('n3');
     await drain('n1');
     await drain('n3');
@@ -42,7 +42,7 @@ describe.each([4, 5])('at level %i, a drained node', (level) => {
   });
 
   test('opens and takes over a volume only if no other node can', async () => {
-    const { writeAt, drain, owner, lose, time } = await setUp(level);
+    const { writeAt, drain, owner, lose, time } = await setUp();
     await drain('n1');
     for (const expected of ['n3', 'n2', 'n1']) {
       await writeAt('n1');
@@ -53,7 +53,7 @@ describe.each([4, 5])('at level %i, a drained node', (level) => {
   });
 
   test('attracts the volume of a writer only after it was resumed', async () => {
-    const { writeAt, drain, resume, moveTo, owner, time } = await setUp(level);
+    const { writeAt, drain, resume, moveTo, owner, time } = await setUp();
     await moveTo('n3');
     // The owner has scheduled the move when the drain begins.
     await writeAt('n1');
@@ -67,7 +67,7 @@ describe.each([4, 5])('at level %i, a drained node', (level) => {
   });
 
   test('stops its drain when it is resumed', async () => {
-    const { cluster, attach, start, resume, owner, modeOf, time } = await setUp(level);
+    const { cluster, attach, start, resume, owner, modeOf, time } = await setUp();
     await attach('n1');
     const gate = Promise.withResolvers<void>();
     cluster.network = ({ deliver }) => gate.promise.then(deliver);
@@ -97,12 +97,9 @@ test('a drained node serves its client if the other node does not respond', asyn
   expect(owner()).toBe('n1');
 });
 
-test('a plain drain outlasts an upgrade and a lost lease, but not a restart', async () => {
-  const { drain, commit, stall, restart, modeOf, registry } = await setUp(4);
-  await expect(drain('n1', true)).rejects.toThrow('needs feature level 5');
-  expect(modeOf('n1')).toBeUndefined();
+test('a plain drain outlasts a lost lease, but not a restart', async () => {
+  const { drain, stall, restart, modeOf, registry } = await setUp();
   await drain('n1');
-  commit({ type: 'raiseLevel', level: 5 });
   await stall('n1');
   expect([modeOf('n1'), registry.node('n1')?.drained]).toEqual(['until-restart', 'until-restart']);
   await restart('n1');

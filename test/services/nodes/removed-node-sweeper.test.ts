@@ -1,6 +1,6 @@
 /** The leader deletes the status records of removed nodes that never voted, and then forgets the nodes. */
 import { expect, it } from 'vitest';
-import { ArchipelagoError, FEATURES } from '../../../src/base/index.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import type { Tenure } from '../../../src/cluster/leader-workers.ts';
 import { encodeStatusRecord } from '../../../src/cluster/status-records/status-record.ts';
@@ -8,8 +8,8 @@ import type { Command } from '../../../src/registry/index.ts';
 import { RemovedNodeSweeper, sweeperMethods } from '../../../src/services/nodes/removed-node-sweeper.ts';
 import { arrival, INVITE, redemption, removal, start, WorkerHarness } from '../../registry/nodes/workers.ts';
 
-function leader(level?: number) {
-  const harness = new WorkerHarness(level);
+function leader() {
+  const harness = new WorkerHarness();
   const records = new Map<string, Uint8Array>();
   const undeletable = new Set<string>();
   const errors: unknown[] = [];
@@ -84,12 +84,4 @@ it('forgets a node only after its status record is deleted', async () => {
   undeletable.clear();
   await sweep();
   expect(left()).toEqual({ store: [], registry: [] });
-});
-
-it('deletes nothing below its feature level', async () => {
-  const { addRemovedWorker, sweep, left } = leader(FEATURES.forgottenNodes - 1);
-  addRemovedWorker('w');
-  await sweep();
-  await sweep();
-  expect(left()).toEqual({ store: ['w'], registry: ['w'] });
 });

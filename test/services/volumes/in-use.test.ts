@@ -1,7 +1,6 @@
 /** A node that does not respond is not taken for a node without clients. */
 import { describe, expect, test } from 'vitest';
 import { silentLog, type VolumeId } from '../../../src/base/index.ts';
-import { StrandedClients } from '../../../src/cluster/stranded-clients.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { ClientNotes } from '../../../src/services/volumes/client-notes.ts';
 import { id, MIB } from '../../registry/harness.ts';
@@ -160,7 +159,7 @@ test.each([4, 5])('at level %i, a node that starts later finds the expired owner
   lose('n3');
   const loaded = new Registry();
   loaded.load(registry.entries());
-  expect(['n1', 'n3'].map((node) => new StrandedClients(loaded).mayBeAt(node, DISK))).toEqual([false, true]);
+  expect(loaded.clientNodesOf(DISK)).toEqual(['n3']);
 });
 
 test('a node records only the changes of its clients, and none below level 5', async () => {

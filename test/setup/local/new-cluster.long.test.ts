@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { AdminClient } from '../../../src/api/client/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
-import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { inspect, startDaemon } from '../../../src/setup/local/daemons.ts';
 import { prepareDirectory } from '../../../src/setup/local/directory.ts';
 import { down } from '../../../src/setup/local/down.ts';
@@ -46,7 +46,7 @@ it('is the newest for a node that is started without `up`', async () => {
   await waitFor(async () => expect(await level()).toBe(LATEST_LEVEL));
 });
 
-it('is 1 after `up --keep-level`', async () => {
+it('is the floor after `up --keep-level`', async () => {
   await runUp(true);
-  expect(await level()).toBe(1);
+  expect(await level()).toBe(FLOOR_LEVEL);
 });

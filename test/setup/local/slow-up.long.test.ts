@@ -165,7 +165,7 @@ describe('a new cluster', () => {
     expect([level(), isSetUp()]).toEqual([1, false]);
   });
 
-  it('stays at level 1 with --keep-level, which its daemons get too', async () => {
+  it('stays at its level with --keep-level, which its daemons get too', async () => {
     await prepare(1, 'new');
     expect(await start({ keepLevel: true }).ended()).toMatchObject({ createdFirstVolume: true, raisedTo: null });
     expect([level(), read('n1', 'arguments')]).toEqual([1, 'node start --keep-level']);

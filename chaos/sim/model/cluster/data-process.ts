@@ -64,7 +64,6 @@ export class DataProcess {
     const { volumes, lease } = this.services;
     this.devices = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }));
     const peers = {
-      setLevel: () => undefined,
       replaceAll: () => undefined,
       update: () => undefined,
       remove: () => undefined,

@@ -190,7 +190,7 @@ export const SEAL_HISTORIES: readonly History[] = [
     doesNotSeal('revert', 'a revert'),
     (access) => {
       // The seal is for an expired owner that passes the in-use check, and accepts a client right after it.
-      wrap(access.stranded, 'findAmong', () => async () => undefined);
+      wrap(access.registry, 'clientNodesOf', () => () => []);
       return revertVolume(access, 'v', 's');
     },
     (script) => script.settle(script.snapshot('a', 's')),

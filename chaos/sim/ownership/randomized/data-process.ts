@@ -109,7 +109,6 @@ export class DataProcess {
       this.volumes.watchLink(link);
     }
     const peers = {
-      setLevel: () => undefined,
       replaceAll: (nodes: readonly NodeRecord[]) => {
         this.peers.clear();
         for (const node of nodes) this.peers.set(node.name, node);

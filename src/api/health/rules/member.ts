@@ -1,6 +1,7 @@
 /** The health rules for the quorum, the members and their versions. */
 import type { FEATURES } from '../../../base/index.ts';
 import type { ClusterView, NodeView } from '../../cluster.ts';
+import { describeWait, waitHint } from '../../floor.ts';
 import { majorityZone } from '../../zones.ts';
 import type { HealthFacts } from '../facts.ts';
 import { votersOf } from '../health.ts';
@@ -19,12 +20,21 @@ const SEAL_LEVEL: typeof FEATURES.seals = 4;
 
 export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFacts): RuleResults {
   return [
+    checkFloor(cluster),
     checkQuorum(cluster, isLagging),
     ...checkAvailability(cluster),
     ...checkRunningNodes(cluster, liveNodes),
     checkZones(cluster),
     checkVersions(cluster),
   ];
+}
+
+function checkFloor({ waitsFor = [], quorum }: ClusterView): HealthProblem | false {
+  const withoutQuorum = quorum ? '' : ' Without a quorum, read `archipelago node recover --help` instead.';
+  return problemOf('upgrade-blocked', 'node', waitsFor, () => ({
+    message: `This node ${describeWait(waitsFor)}.`,
+    hint: `To end the wait, ${waitHint(waitsFor)}.${withoutQuorum}`,
+  }));
 }
 
 function startHint(nodes: readonly NodeView[]): string {
@@ -41,7 +51,7 @@ function checkQuorum(cluster: ClusterView, isLagging: boolean): HealthProblem | 
     cluster.level < SEAL_LEVEL
       ? 'Client I/O is blocked, and no volume can be created, changed or moved.'
       : 'No volume can be created, changed or moved, and none can fail over.';
-  const hasObjects = cluster.objectIndex !== undefined && cluster.objectIndex.state !== 'unused';
+  const hasObjects = cluster.objectIndex.state !== 'unused';
   const consequence = hasObjects ? `${volumes} Objects are unavailable.` : volumes;
   if (up >= needed)
     return {
@@ -93,11 +103,11 @@ function checkAvailability(cluster: ClusterView): RuleResults {
   ];
 }
 
-function checkRunningNodes({ nodes, quorum }: ClusterView, liveNodes: HealthFacts['liveNodes']): RuleResults {
+function checkRunningNodes({ nodes, quorum, waitsFor }: ClusterView, liveNodes: HealthFacts['liveNodes']): RuleResults {
   const isOnlyLate = ({ name, slow, probes }: NodeView) =>
     (liveNodes?.has(name) ?? slow) && probes?.dataProcess.state !== 'starting';
-  // Without a quorum, no node has a lease.
-  const unleased = nodes.filter((node) => quorum && node.up && !node.lease && !isOnlyLate(node));
+  // Without a quorum, no node has a lease. Nor has a node that waits for an older member.
+  const unleased = nodes.filter((node) => quorum && !waitsFor && node.up && !node.lease && !isOnlyLate(node));
   const full = nodes.filter(({ clients }) => clients !== undefined && clients.attached >= clients.limit);
   return [
     problemOf('node-no-lease', 'node', unleased, () => ({

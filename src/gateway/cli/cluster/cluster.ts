@@ -61,7 +61,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
       new Option('--front', "wait for this node's `node front`, so that restarts never close NBD connections"),
       new Option(
         '--keep-level',
-        'keep a new cluster at feature level 1, so that older versions can join; set it on all initial members',
+        'keep a new cluster at feature level 7, so that version 0.7.0 can join; set it on all initial members',
       ),
     ],
     examples: ['node start --config /etc/archipelago/node.toml'],
@@ -128,10 +128,7 @@ function addUpAndDown(program: Command, session: CliSession, handlers: CliHandle
         'fail if the cluster is not ready within this time: seconds, or a duration such as 10m (default: ' +
           'wait while the nodes make progress)',
       ),
-      new Option(
-        '--keep-level',
-        'do not raise the feature level after an upgrade, so that a downgrade remains possible',
-      ),
+      new Option('--keep-level', 'stay at feature level 7, so that a downgrade to 0.7.0 remains possible'),
     ],
     examples: [
       'up',

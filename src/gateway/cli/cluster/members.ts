@@ -1,7 +1,6 @@
 /** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove`, `transfer-leader` and `upgrade`. */
 import { type Command, Option } from 'commander';
 import type { Output } from '../../../api/admin.ts';
-import { olderNode } from '../../../api/client/client.ts';
 import { type CliHandlers, type PlacementOptions, placementOf } from '../../../api/host/commands.ts';
 import { HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../../base/index.ts';
 import { table } from '../../../terminal/output.ts';
@@ -75,9 +74,11 @@ function addUpgrade(cluster: Command, session: CliSession): void {
         };
       }
       const view = await api('clusterStatus');
-      if (view.level === undefined) throw olderNode();
       const nodes = view.nodes.map(({ name, up, version }) => ({ name, up, version }));
-      return { json: { level: view.level, latestLevel: view.latestLevel, nodes }, text: upgradeReport(view) };
+      return {
+        json: { level: view.level, latestLevel: view.latestLevel, nodes, waitsFor: view.waitsFor },
+        text: upgradeReport(view),
+      };
     },
   });
 }

@@ -19,8 +19,7 @@ export function addRotateSecretCommand(cluster: Command, session: CliSession): v
     details:
       'Run it, with and without --s3, if a registry backup may have leaked. ' +
       'Without --s3, all tokens become invalid and uploads in progress fail; ' +
-      'clients must authenticate again with their keys. Keys, temporary URLs and volumes are not affected. ' +
-      'Requires feature level 4.',
+      'clients must authenticate again with their keys. Keys, temporary URLs and volumes are not affected.',
     options: [new Option('--s3', "instead replace every user's S3 secret key, which invalidates all presigned URLs")],
     examples: ['cluster rotate-secret', 'cluster rotate-secret --s3'],
     async run({ options, api }) {

@@ -24,7 +24,7 @@ const CONNECTION_BADGES = {
 const isUnused = computed(
   () =>
     cluster.value?.nodes.every(({ clients }) => clients?.attached === 0) === true &&
-    (cluster.value.objectIndex?.state ?? 'unused') === 'unused',
+    cluster.value.objectIndex.state === 'unused',
 );
 
 export function OverviewPage() {
