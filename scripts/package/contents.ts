@@ -146,7 +146,7 @@ export function addMaintainerScripts({ root, tree }: Pick<Build, 'root' | 'tree'
   const functions = ['functions.sh', 'proxmox/functions.sh']
     .map((file) => readFileSync(join(root, 'debian', file), 'utf8'))
     .join('\n');
-  for (const name of ['postinst', 'prerm', 'postrm']) {
+  for (const name of ['preinst', 'postinst', 'prerm', 'postrm']) {
     const script = readFileSync(join(root, 'debian', name), 'utf8').replace('#FUNCTIONS#\n', () => functions);
     tree.write(`DEBIAN/${name}`, script, 0o755);
   }

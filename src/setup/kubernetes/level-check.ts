@@ -1,8 +1,11 @@
-/** Refuses an image that is older than the cluster's feature level. Its nodes would exit at their start. */
+/**
+ * Refuses an image that cannot serve the cluster's feature level. Above its latest level, its nodes would exit at their
+ * start. Below the floor, each replaced node would stall its pods until the last one is replaced.
+ */
 import type { AdminClient } from '../../api/client/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { VERSION } from '../../daemon/version.ts';
-import { LATEST_LEVEL } from '../../registry/index.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL } from '../../registry/index.ts';
 
 /**
  * Resolves to true if the host's node has confirmed that this version supports the level, and to false if it cannot: a
@@ -17,6 +20,8 @@ export async function checkLevelOfNode(node: Pick<AdminClient, 'request' | 'chec
   const status = await node.request('clusterStatus').catch(() => null);
   if (status === null) return false;
   refuseLevel(status.level);
+  // Only a node that serves has guests to stall. Any other may not have applied the raise yet.
+  if (isReady) refuseBelowFloor(status.level);
   return isReady && status.quorum;
 }
 
@@ -35,6 +40,17 @@ export async function checkLevelOfBackup(readLevel: () => Promise<number>): Prom
     );
   });
   refuseLevel(level);
+  refuseBelowFloor(level);
+}
+
+function refuseBelowFloor(level: number): void {
+  if (level >= FLOOR_LEVEL) return;
+  const need = `a rolling upgrade to version ${VERSION} needs level ${FLOOR_LEVEL}`;
+  throw new ArchipelagoError('unsupported-version', `the cluster is at feature level ${level}, but ${need}`, {
+    hint:
+      'either finish the upgrade to 0.7.0 first, with `archipelago cluster upgrade --finish`, or stop the pods that ' +
+      'use its volumes, upgrade with --no-hooks, and delete all node pods at once',
+  });
 }
 
 function refuseLevel(level: number): void {

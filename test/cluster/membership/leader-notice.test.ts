@@ -5,6 +5,7 @@ import { ArchipelagoError, nextTurn, silentLog } from '../../../src/base/index.t
 import type { DataChannel } from '../../../src/cluster/data-child.ts';
 import { LeaderNotice } from '../../../src/cluster/membership/leader-notice.ts';
 import type { LeaderRecord } from '../../../src/cluster/status-records/leader-record.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
 
 type Stored = LeaderRecord | ArchipelagoError | null;
@@ -14,6 +15,7 @@ const recordOfB = (incarnation: number) => ({ incarnation, name: 'b', peerId: 'p
 function leaderA(stored: Stored) {
   const harness = new RegistryHarness();
   harness.startNode('a');
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   harness.do({ type: 'recover', incarnation: 1 });
   const clock = new ManualClock();
   const notice = new LeaderNotice({ self: 'a', hasJoined: true, registry: harness.registry, clock, log: silentLog });

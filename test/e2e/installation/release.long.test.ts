@@ -8,7 +8,7 @@ import { prepareCluster } from '../../../chaos/process/cluster.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
 import { PREVIOUS_LEVEL, previousRelease } from '../../../chaos/process/released.ts';
 import { VERSION } from '../../../src/daemon/version.ts';
-import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { NEXT_VERSION } from '../support/debian-package.ts';
@@ -195,13 +195,18 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'ceph-20', 'fio'
       },
     );
 
-    it('upgrades a Debian 12 host from the previous version under a running guest, and back', async ({ annotate }) => {
+    async function hostWithPrevious() {
       const packages = temporaryDirectory();
       const script = join(await previousRelease(), 'scripts/package.ts');
       await run(process.execPath, [script, '--output', packages]);
       const host = await addHost(await Hosts.create(atTestEnd, 'debian-12'), `--bind-ro=${packages}:/mnt/packages`);
-      await host.run(`cp /mnt/packages/*.deb .; apt-get install --yes ./archipelago_*.deb
-      install -d -o archipelago /srv/store; archipelago cluster init --listen 10.0.0.1 --store-directory /srv/store
+      await host.run('cp /mnt/packages/*.deb .; apt-get install --yes ./archipelago_*.deb');
+      return host;
+    }
+
+    it('upgrades a Debian 12 host from the previous version under a running guest, and back', async ({ annotate }) => {
+      const host = await hostWithPrevious();
+      await host.run(`install -d -o archipelago /srv/store; archipelago cluster init --listen 10.0.0.1 --store-directory /srv/store
       archipelago volume create web --size 1G; systemctl enable --now archipelago-map@web`);
       const workload = await HostWorkload.start(host, 'web', 'upgrade');
       const previous = versionOf(PREVIOUS_LEVEL);
@@ -220,6 +225,23 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'ceph-20', 'fio'
       await workload.stop();
       const { files, sectors } = await workload.verify();
       await annotate(`${files} closed files and ${sectors} guest writes verified`);
+    });
+
+    it('refuses a rolling upgrade below the floor before it changes anything, and upgrades a stopped node', async () => {
+      const host = await hostWithPrevious();
+      await host.run(
+        'archipelago up --nodes 1 --keep-level --detach; archipelago down; systemctl enable --now archipelago@n1',
+      );
+      const state = () => host.run('archipelago --version; systemctl show --property=MainPID --value archipelago@n1');
+      const before = await state();
+      const refusal = await host.run(`exec 2>&1\n(set -e\n${INSTALL}\n) || true`);
+      expect(refusal).toMatch(/is at feature level 1, .*upgrade --finish.*systemctl stop archipelago@n1/s);
+      expect(await state()).toBe(before);
+      await host.run(
+        'systemctl stop archipelago@n1; apt-get install --yes archipelago; systemctl start archipelago@n1',
+      );
+      expect(await clusterStatus(host)).toMatchObject({ level: FLOOR_LEVEL, nodes: [{ version: VERSION }] });
+      await qemuIo(host, 'first', 'write -P 7 2M 1M', 'read -P 7 2M 1M');
     });
 
     it('leaves no file of a build that fails', async () => {
