@@ -12,15 +12,15 @@ const userView = (z: Zod) =>
     operator: z.boolean().describe('a superuser, who may access every account'),
     member: z.boolean().describe('a restricted user, who has only what ACLs, bucket policies and shares grant'),
     keyChangedAt: timestamp(z),
-    suspendedAt: timestamp(z).exactOptional().describe('absent unless the user is suspended; since 0.6.0'),
+    suspendedAt: timestamp(z).exactOptional().describe('absent unless the user is suspended'),
     sso: z
       .object({
         ...personFields(z),
         linkedAt: timestamp(z),
-        profile: z.object(labelFields(z)).exactOptional().describe('as of the last sign-in; since 0.7.0'),
+        profile: z.object(labelFields(z)).exactOptional().describe('as of the last sign-in'),
       })
       .exactOptional()
-      .describe('the person who signs in as this user; since 0.6.0'),
+      .describe('the person who signs in as this user'),
   });
 
 const suspensionView = (z: Zod) =>
@@ -44,7 +44,7 @@ const keyView = (z: Zod) =>
     key: z.string().describe('shown only in this response'),
     authUrl: z.string().nullable().describe('the auth URL of the responding node; null if it has no object gateway'),
     filesUrl: z.string().exactOptional().describe('the files page of the responding node, if it serves one'),
-    s3: s3KeysView(z).exactOptional().describe('absent below feature level 4'),
+    s3: s3KeysView(z),
   });
 
 const keyDescription = (z: Zod) =>
@@ -80,7 +80,7 @@ const accountView = (z: Zod) =>
     containers: indexCount(z),
     objects: indexCount(z),
     bytes: indexCount(z).describe('the sum of the object sizes; null while the object index is unavailable'),
-    unpackedBytes: indexCount(z).describe('images that were unpacked for clones; also null below feature level 4'),
+    unpackedBytes: indexCount(z).describe('images that were unpacked for clones'),
     versions: indexCount(z).describe('old versions and delete markers'),
     versionBytes: indexCount(z),
     partBytes: indexCount(z).describe('the parts of unfinished multipart uploads, or their metadata if larger'),
@@ -107,8 +107,6 @@ const purgeView = (z: Zod) =>
 const userParams = (z: Zod) => z.strictObject({ account: z.string(), user: z.string() });
 const userKey = (z: Zod) => z.string().min(1).max(1024).nullable().default(null).describe('default: a generated key');
 
-const UPGRADE_HINT = 'upgrade all nodes, then run `archipelago cluster upgrade --finish`';
-
 export const accountOperations = {
   listUsers: {
     route: 'GET /v1/users',
@@ -122,7 +120,6 @@ export const accountOperations = {
     role: 'reader',
     params: userParams,
     response: (z) => userView(z).extend({ keys: z.array(keyDescription(z)) }),
-    olderNodeHint: UPGRADE_HINT,
   },
   addUser: {
     route: 'POST /v1/users',
@@ -140,7 +137,7 @@ export const accountOperations = {
       }),
     response: (z) =>
       keyView(z).extend({
-        warnings: z.array(z.string()).exactOptional().describe('only if the URLs do not respond; since 0.7.0'),
+        warnings: z.array(z.string()).exactOptional().describe('only if the URLs do not respond'),
       }),
   },
   changeKey: {
@@ -157,7 +154,6 @@ export const accountOperations = {
     role: 'admin',
     params: userParams,
     response: (z) => userView(z).extend({ s3: s3KeysView(z) }),
-    olderNodeHint: UPGRADE_HINT,
   },
   removeUser: {
     route: 'DELETE /v1/users/:account/:user',
@@ -172,7 +168,6 @@ export const accountOperations = {
     role: 'admin',
     params: userParams,
     response: (z) => suspensionView(z).extend(revocationFields(z)),
-    olderNodeHint: UPGRADE_HINT,
   },
   resumeUser: {
     route: 'POST /v1/users/:account/:user/resume',
@@ -180,7 +175,6 @@ export const accountOperations = {
     role: 'admin',
     params: userParams,
     response: suspensionView,
-    olderNodeHint: UPGRADE_HINT,
   },
   linkUser: {
     route: 'POST /v1/users/:account/:user/sso',
@@ -196,7 +190,6 @@ export const accountOperations = {
       });
     },
     response: userView,
-    olderNodeHint: UPGRADE_HINT,
   },
   unlinkUser: {
     route: 'DELETE /v1/users/:account/:user/sso',
@@ -204,7 +197,6 @@ export const accountOperations = {
     role: 'admin',
     params: userParams,
     response: (z) => userView(z).extend(revocationFields(z)),
-    olderNodeHint: UPGRADE_HINT,
   },
   rotateSecret: {
     route: 'POST /v1/cluster/rotate-secret',
@@ -215,7 +207,6 @@ export const accountOperations = {
         rotated: z.boolean().describe('false if the cluster never had a user, and thus has no secret'),
         ...revocationFields(z),
       }),
-    olderNodeHint: UPGRADE_HINT,
   },
   rotateS3Secret: {
     route: 'POST /v1/cluster/rotate-s3-secret',
@@ -223,7 +214,6 @@ export const accountOperations = {
     role: 'admin',
     response: (z) =>
       z.object({ rotated: z.boolean().describe('false if no S3 keys had been issued'), ...revocationFields(z) }),
-    olderNodeHint: UPGRADE_HINT,
   },
   listAccounts: {
     route: 'GET /v1/accounts',
@@ -267,7 +257,6 @@ export const accountOperations = {
         unfinished: z.array(z.string()).describe('the steps that have failed; repeat the request unless it is empty'),
         ...revocationFields(z),
       }),
-    olderNodeHint: UPGRADE_HINT,
   },
   purgeAccount: {
     route: 'POST /v1/accounts/:account/purge',

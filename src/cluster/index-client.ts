@@ -64,9 +64,7 @@ export class IndexClient {
 
   private async sendToRouter(call: IndexCall): Promise<unknown> {
     const router = await this.router.open(this.routerPath);
-    return call.name === 'stamp'
-      ? router.request('files', call)
-      : fromJson(await router.request('relay', toJson(call)));
+    return fromJson(await router.request('relay', toJson(call)));
   }
 }
 

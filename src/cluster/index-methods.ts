@@ -26,14 +26,13 @@ export interface StartIndex {
 /** All that the data process has received from the control process so far. Later changes follow as notices. */
 export interface IndexState extends LeaseNotice {
   readonly volumes: VolumeRecord[];
-  readonly level: number;
   readonly isDrained: boolean;
 }
 
 /** The forwarding node has its own timeout. `IndexRequests` decides whether a request may be retried. */
 const REQUEST = { timeoutMs: Number.POSITIVE_INFINITY };
 export interface ChargedCall extends IndexCall {
-  /** The account whose turn the call uses. Versions before 0.6.0 neither send nor read it. */
+  /** The account whose turn the call uses. */
   readonly payer?: string | undefined;
 }
 

@@ -5,7 +5,7 @@
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, type FeatureCheck, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, type Clock, type VolumeId } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { listenForOwner } from '../daemon/own-socket.ts';
 import type { Handler, Link } from '../net/index.ts';
@@ -33,7 +33,7 @@ import { FILES_SOCKET } from './objects-methods.ts';
 import type { IndexCall } from './protocol.ts';
 
 const REPLY_BYTES = [256 << 10, 16 << 20];
-/** Long listings have their own lane. All lanes leave credit for VMs; on a link to version 0.4.0, any two do. */
+/** Long listings have their own lane. All lanes leave credit for VMs. */
 const SMALL_CALLS: Lane = { maxRequests: 128, maxBytes: 24 << 20 };
 const LARGE_CALLS: Lane = { maxRequests: 2, maxBytes: 33 << 20 };
 /** The calls that downloads need. Changes wait for the journal, and fill their own lane if that has stalled. */
@@ -80,7 +80,6 @@ export interface IndexRoutesOptions {
   readonly linkTo: (node: string) => Link | null;
   /** The links to the other nodes that may be reachable, the most likely first. */
   readonly links: () => readonly Link[];
-  readonly supports: FeatureCheck;
   readonly clock: Clock;
 }
 
@@ -133,9 +132,8 @@ export class IndexRoutes {
     await listenForOwner(server, join(config.dataDirectory, FILES_SOCKET));
   }
 
-  /** Like `relay`, for a request that this node may have to answer itself: an owner of 0.3.0 has no `stamp`. */
+  /** Like `relay`, for a parsed request. */
   async route(call: IndexCall): Promise<unknown> {
-    if (call.name === 'stamp' && !(await this.options.supports('receipts'))) return null;
     return fromJson(await this.relay(toJson(call)));
   }
 

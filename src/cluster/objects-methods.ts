@@ -2,13 +2,7 @@
 
 import type { CertificateProbe } from '../api/probes.ts';
 import type { CloneFormat } from '../api/volumes/volumes.ts';
-import {
-  type AccountReset,
-  type Feature,
-  type FeatureCheck,
-  featureCheck,
-  type MemberDescription,
-} from '../base/index.ts';
+import type { AccountReset, MemberDescription } from '../base/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
 import type { OperationStatistics } from '../gateway/object-http/monitor.ts';
@@ -30,7 +24,7 @@ import type {
   UserSecrets,
 } from '../objects/index.ts';
 import type { DamageEntry, VolumeRecord } from '../registry/index.ts';
-import { type Caller, method, type None } from '../rpc/index.ts';
+import { method, type None } from '../rpc/index.ts';
 import { ESSENTIAL } from './protocol.ts';
 
 /** A snapshot in a listing. */
@@ -59,8 +53,8 @@ export const GATEWAY_CONTROL = {
     labelPeople: peopleMethod<'labels'>(),
     findAddress: peopleMethod<'findAddress'>(),
     hiddenShares: peopleMethod<'hiddenShares'>(),
-    /** The feature level that this node has applied. It needs a quorum only if that is too low for `feature`. */
-    level: method<{ feature?: Feature }, number>(LOOKUP),
+    /** The feature level that this node has applied. It needs no quorum. */
+    level: method<None, number>(LOOKUP),
     /** Returns why the node cannot serve objects, or null. It needs no quorum. */
     readiness: method<None, string | null>({ timeoutMs: 4000, idempotent: true }),
     /** Takes a batch of requests from a budget of the rate limit. It needs no quorum. */
@@ -120,15 +114,6 @@ export const OBJECT_GATEWAY = {
 export type GatewayControlMethods = typeof GATEWAY_CONTROL.methods;
 export type GatewayMethods = typeof OBJECT_GATEWAY.methods;
 
-/** Returns the check of a gateway process, which copies the level from its control process. */
-export function gatewayFeatureCheck(request: Caller<GatewayControlMethods>): FeatureCheck {
-  let level = 0;
-  const catchUp = async (feature: Feature) => {
-    level = await request('level', { feature });
-  };
-  return featureCheck(() => level, catchUp);
-}
-
 export interface GatewaySample {
   /** The requests that have ended since the process started, and those of them with a status of 500 or more. */
   readonly requests: number;
@@ -137,10 +122,10 @@ export interface GatewaySample {
   readonly failures: number;
   /** The result of the readiness checks of load balancers. */
   readonly indexProblem: string | null;
-  /** Why single sign-on fails. A gateway of 0.6.0 omits it. */
-  readonly signOnProblem?: string | null;
-  /** Why Keystone validates no tokens. A gateway of 0.6.0 omits it. */
-  readonly keystoneProblem?: string | null;
+  /** Why single sign-on fails. */
+  readonly signOnProblem: string | null;
+  /** Why Keystone validates no tokens. */
+  readonly keystoneProblem: string | null;
   readonly certificates: CertificateProbe[];
 }
 
@@ -161,9 +146,9 @@ export interface ObjectDisk extends DiskMap {
 }
 
 export interface DiskRequest extends DiskQuery {
-  /** Sent from feature level 7, with the reading `auto`. Content of any other format is refused. */
+  /** Only with the reading `auto`. Content of any other format is refused. */
   readonly format?: Exclude<CloneFormat, DiskQuery['reading']>;
-  /** Sent from feature level 7. The only buckets of the account in which a large object may have segments. */
+  /** The only buckets of the account in which a large object may have segments. */
   readonly segmentBuckets?: readonly string[];
 }
 

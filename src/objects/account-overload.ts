@@ -4,7 +4,7 @@ import { ArchipelagoError } from '../base/index.ts';
 /** The account has caused this failure itself, so it is no fault of the gateway and no sign of an outage. */
 export class AccountOverload extends ArchipelagoError {
   constructor(message: string, hint = 'try again, with fewer requests at a time') {
-    // A new error code would end the retries of older gateways.
+    // Gateways retry this code.
     super('unavailable', message, { hint, reason: 'account-overload' });
   }
 }

@@ -138,21 +138,21 @@ export interface Commit extends ObjectKey {
   /** The generation of the object's blocks. An object without blocks has one too. */
   readonly generation: Generation;
   readonly conditions: Conditions;
-  /** Sent from feature level 4. It replaces `conditions`, and the metadata of the request. */
+  /** It replaces `conditions`, and the metadata of the request. */
   readonly inPlace?: InPlaceCopy;
-  /** Sent from feature level 4. The source of a move, which the same step removes. It must be unchanged. */
+  /** The source of a move, which the same step removes. It must be unchanged. */
   readonly moved?: ObjectKey & Pick<ObjectRecord, 'upload' | 'modifiedAtMs'> & { readonly access?: AccessKeeping };
-  /** Sent from feature level 4. See `ObjectRecord.writer`. */
+  /** See `ObjectRecord.writer`. */
   readonly writer?: string;
-  /** Sent from feature level 4. Only a share lets `writer` write here, and it must still do so. */
+  /** Only a share lets `writer` write here, and it must still do so. */
   readonly needsShare?: true;
   /** The revision of the container's policy when the request was authorized. Absent for no policy. */
   readonly policyRevision?: string;
-  /** Sent from feature level 4. It takes effect together with the object. */
+  /** It takes effect together with the object. */
   readonly sharing?: SharingChange;
-  /** The object takes the tags of the one that it replaces, if there is one. An owner of version 0.4.0 ignores it. */
+  /** The object takes the tags of the one that it replaces, if there is one. */
   readonly keepsTags?: true;
-  /** Sent from feature level 4. The multipart upload that ends in the same step. Its parts must be unchanged. */
+  /** The multipart upload that ends in the same step. Its parts must be unchanged. */
   readonly completes?: UploadCompletion;
 }
 
@@ -178,7 +178,7 @@ export interface NewContent extends PieceContent<NewPiece> {
 export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'slo' | 'checksum' | 'attributes'> {
   /** The account's posted bytes that this object takes. They must not count twice until they are released. */
   readonly takenPostedBytes?: number;
-  /** Sent from feature level 5. The tag of the pending upload that ends in the same step. */
+  /** The tag of the pending upload that ends in the same step. */
   readonly pending?: string | undefined;
   /** See `ObjectRecord.partCount`. */
   readonly partCount?: number;
@@ -190,9 +190,9 @@ export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'sl
 
 export interface CopyCommit extends Commit, MetadataChange {
   readonly from: ObjectKey;
-  /** Sent from feature level 4. The default is the current object. */
+  /** The default is the current object. */
   readonly fromVersion?: number;
-  /** Sent from feature level 4. A source with another upload id gets the refusal `stale-source`. */
+  /** A source with another upload id gets the refusal `stale-source`. */
   readonly fromUpload?: string;
   readonly fromConditions: Conditions;
 }
@@ -200,7 +200,7 @@ export interface CopyCommit extends Commit, MetadataChange {
 /** A copy of a snapshot. The object keeps the data even if the snapshot is removed. */
 export interface SnapshotCopy extends Commit, Pick<ObjectRecord, 'checksum' | 'attributes'> {
   readonly snapshotId: VolumeId;
-  /** Sent from feature level 7. The registry must confirm that this token may still publish the snapshot. */
+  /** The registry must confirm that this token may still publish the snapshot. */
   readonly publisher?: Publisher;
   readonly headers: Headers;
   readonly deleteAt: number | null;
@@ -221,28 +221,20 @@ export interface ContainerChange extends AccessFence, CopiedChange {
   readonly headers: Headers;
   /** Whether to create the container if it does not exist. */
   readonly mayCreate: boolean;
-  /** Sent from feature level 4. False suspends versioning. */
+  /** False suspends versioning. */
   readonly isVersioning?: boolean;
-  /** Sent from feature level 4. Enables object lock, or replaces its configuration. */
+  /** Enables object lock, or replaces its configuration. */
   readonly lock?: LockConfiguration;
-  /** Sent from feature level 4. Versioning is recorded as suspended even if it has never been enabled. */
+  /** Versioning is recorded as suspended even if it has never been enabled. */
   readonly recordsSuspension?: true;
-  /** Sent from feature level 4. A new container must get the claim of its name. An existing one only tries to. */
+  /** A new container must get the claim of its name. An existing one only tries to. */
   readonly isBucket?: true;
 }
 
-interface ObjectVersion extends ObjectKey {
-  /**
-   * Only for requests without an id: the upload that the gateway found there. Its tombstone counts as proof that the
-   * request was applied.
-   */
-  readonly upload: string;
-}
-
-export interface ObjectChange extends ObjectVersion, Pick<Commit, 'writer'> {
+export interface ObjectChange extends ObjectKey, Pick<Commit, 'writer'> {
   /** These replace all of the object's headers, unless `isMerge` is set. */
   readonly headers: Headers;
-  /** Sent from feature level 4. The object keeps its other headers, and its expiry time if `deleteAt` is null. */
+  /** The object keeps its other headers, and its expiry time if `deleteAt` is null. */
   readonly isMerge?: true;
   /** Null leaves it unchanged. */
   readonly contentType: string | null;
@@ -250,14 +242,13 @@ export interface ObjectChange extends ObjectVersion, Pick<Commit, 'writer'> {
   readonly conditions: Conditions;
 }
 
-export interface ObjectRemoval extends ObjectVersion {
-  /** Sent from feature level 7. */
+export interface ObjectRemoval extends ObjectKey {
   readonly deletion?: DeletionLabel;
   readonly conditions: Conditions;
 }
 
 interface GovernanceBypass {
-  /** Sent from feature level 4. A retention in governance mode does not protect the version. */
+  /** A retention in governance mode does not protect the version. */
   readonly bypassesGovernance?: true;
 }
 
@@ -265,14 +256,14 @@ interface GovernanceBypass {
 export interface DeleteTarget {
   readonly container: string;
   readonly name: string | null;
-  /** Sent from feature level 4. Deletes this version for good. */
+  /** Deletes this version for good. */
   readonly version?: VersionId;
 }
 
 export interface VersionRemoval extends ObjectKey, GovernanceBypass {
   readonly version: VersionId;
   readonly conditions: Conditions;
-  /** Sent from feature level 7. The version must be an unchanged copy from this cluster, or a delete marker. */
+  /** The version must be an unchanged copy from this cluster, or a delete marker. */
   readonly copyOf?: string;
 }
 
@@ -297,7 +288,6 @@ export interface VersionPage {
   readonly hasMore: boolean;
 }
 
-/** Sent from feature level 4. */
 interface VersionCalls {
   /** Returns a version, current or old, or a delete marker. */
   findVersion(request: ObjectKey & { readonly version: VersionId }): Promise<ObjectRecord | null>;
@@ -327,7 +317,7 @@ export interface PiecePage {
   readonly holder: string;
 }
 
-/** Sent from feature level 4. All are idempotent. */
+/** All are idempotent. */
 export interface PieceCalls {
   /** Adds a page to a draft, which has `offset` bytes so far. The first page creates the draft. */
   appendPieces(request: {
@@ -354,13 +344,13 @@ interface HashmapPage {
   readonly page: number;
 }
 
-/** Sent from feature level 4. All are idempotent. */
+/** All are idempotent. */
 export interface HashmapCalls {
   /** Returns null if the page is not stored. */
   hashmapPage(request: HashmapPage): Promise<readonly string[] | null>;
   /**
    * Returns the hashes that are stored afterwards. A page that is stored already stays as it is, except for the hash at
-   * the position `corrects`, which version 0.4.0 ignores.
+   * the position `corrects`.
    */
   storeHashmapPage(
     request: HashmapPage & { readonly hashes: readonly string[]; readonly corrects?: number },
@@ -393,7 +383,7 @@ export interface ObjectCalls
     readonly account: string;
     readonly container: string;
     readonly query: ListQuery;
-    /** Sent from feature level 4. Only the objects that shares open to this user are listed. */
+    /** Only the objects that shares open to this user are listed. */
     readonly reader?: Reader;
   }): Promise<PackedList>;
   /** An empty value removes a header. */
@@ -403,9 +393,8 @@ export interface ObjectCalls
       readonly headers: Headers;
       /** Removed keys and group members count as revoked. A purge does not set this, so that a restore can undo it. */
       readonly revokes?: true;
-      /** Sent from feature level 4. */
       readonly quota?: QuotaChange;
-      /** The values that these headers must have, or empty ones if they must be absent. Sent from feature level 6. */
+      /** The values that these headers must have, or empty ones if they must be absent. */
       readonly expected?: Headers;
     },
   ): Promise<Refused | null>;
@@ -426,39 +415,38 @@ export interface ObjectCalls
   removeAll(request: {
     readonly account: string;
     readonly doomed: readonly DeleteTarget[];
-    /** Sent from feature level 7. */
     readonly deletion?: DeletionLabel;
   }): Promise<(Refused | null)[]>;
 }
 
-/** The calls that change what clients see. Below feature level 4, only the idempotent ones may be retried. */
-export const CHANGES = {
-  changeAccount: { idempotent: true },
-  changeContainer: { idempotent: true },
-  removeContainer: { idempotent: true },
-  commit: { idempotent: true },
-  copy: { idempotent: true },
-  copySnapshot: { idempotent: true },
-  changeObject: { idempotent: true },
-  remove: { idempotent: true },
-  changeSharing: { idempotent: true },
-  changeConfiguration: { idempotent: true },
-  removeVersion: { idempotent: false },
-  changeAttributes: { idempotent: false },
-  changeRetention: { idempotent: true },
-  undelete: { idempotent: false },
-  purgeVersions: { idempotent: false },
-  postBlock: { idempotent: true },
-  createUpload: { idempotent: false },
-  commitPart: { idempotent: false },
-  abortUpload: { idempotent: false },
-  // A second bulk delete could remove a newer object with the same name.
-  removeAll: { idempotent: false },
-} satisfies Partial<Record<keyof ObjectCalls, unknown>>;
+/** The calls that change what clients see. They are sent only inside `once`. */
+const CHANGES = [
+  'changeAccount',
+  'changeContainer',
+  'removeContainer',
+  'commit',
+  'copy',
+  'copySnapshot',
+  'changeObject',
+  'remove',
+  'changeSharing',
+  'changeConfiguration',
+  'removeVersion',
+  'changeAttributes',
+  'changeRetention',
+  'undelete',
+  'purgeVersions',
+  'postBlock',
+  'createUpload',
+  'commitPart',
+  'abortUpload',
+  'removeAll',
+] satisfies (keyof ObjectCalls)[];
+const CHANGE_NAMES: ReadonlySet<string> = new Set(CHANGES);
 
-export type Change = keyof typeof CHANGES;
+export type Change = (typeof CHANGES)[number];
 
-export const isChange = (name: string): name is Change => Object.hasOwn(CHANGES, name);
+export const isChange = (name: string): name is Change => CHANGE_NAMES.has(name);
 
 export interface Attempt {
   /** A stamp, followed by text that is unique to the request. All attempts at a request have the same id. */
@@ -472,13 +460,9 @@ export interface OnceRequest {
   readonly request: unknown;
 }
 
-/** Sent between nodes from feature level 4. */
 interface ReceiptCalls {
-  /**
-   * A stamp for the ids of new requests. Below level 4 the gateway's own node returns null, and does not forward the
-   * call.
-   */
-  stamp(request: Record<string, never>): Promise<string | null>;
+  /** A stamp for the ids of new requests. */
+  stamp(request: Record<string, never>): Promise<string>;
   /**
    * Applies a change unless another attempt has, and returns its result. Null: the stamp has expired, and this attempt
    * did nothing.
@@ -509,7 +493,7 @@ export interface DiskQuery extends ObjectKey {
   readonly reading: DiskReading;
   /** Only for a manifest: a digest of the ETags and ranges of its segments, which the caller has authorized. */
   readonly segmentsTag?: string;
-  /** The upload id of the object that the caller has read. An owner of version 0.6.0 ignores it. */
+  /** The upload id of the object that the caller has read. */
   readonly upload?: string;
 }
 
@@ -602,7 +586,7 @@ const REPEATABLE = [
   'convertObject',
 ] satisfies (keyof ObjectCalls)[];
 
-export const OBJECT_CALLS = [...REPEATABLE, ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
+export const OBJECT_CALLS: readonly (keyof ObjectCalls)[] = [...REPEATABLE, ...CHANGES];
 
 /** Returns an `ObjectCalls` that forwards each call to `ask`. */
 export function objectCalls(ask: IndexCaller): ObjectCalls {

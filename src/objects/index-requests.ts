@@ -3,18 +3,7 @@
  * `receipts.ts` is the owner's side.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import {
-  type CallOrigin,
-  CHANGES,
-  type Change,
-  type Commit,
-  type IndexCaller,
-  type IndexCalls,
-  isChange,
-  type ObjectChange,
-  type ObjectRemoval,
-} from './calls.ts';
-import type { Conditions } from './core/conditions.ts';
+import { type CallOrigin, type Change, type IndexCaller, type IndexCalls, isChange } from './calls.ts';
 import { receiptExpired } from './index/receipts.ts';
 
 /** How long a stamp is used for new requests. */
@@ -51,11 +40,7 @@ class ChangeRequest implements IndexRequest {
   private readonly ask: IndexCaller;
   private readonly ids: RequestIds;
   private readonly origin: CallOrigin | undefined;
-  /**
-   * Null below feature level 4. A request that began without an id never gets one, because its first attempt left no
-   * receipt.
-   */
-  private id: string | null | undefined;
+  private id: string | null = null;
   /** An earlier attempt may have been applied, or may still be. */
   private isRetry = false;
 
@@ -68,15 +53,11 @@ class ChangeRequest implements IndexRequest {
   }
 
   async send(): Promise<unknown> {
-    if (this.id === undefined) this.id = await this.ids.next();
+    this.id ??= await this.ids.next();
     // A change that has waited for its window or for an owner must not undo what its client has written since it
     // disconnected. A posted block undoes nothing, and serves the resumed upload.
     if (this.name !== 'postBlock') this.origin?.keepAlive();
-    return this.id === null ? this.sendWithoutId() : this.sendWithId(this.id);
-  }
-
-  private async sendWithId(id: string): Promise<unknown> {
-    const { name, request, isRetry } = this;
+    const { id, name, request, isRetry } = this;
     this.isRetry = true;
     const response = await this.ask('once', { attempt: { id, isRetry }, name, request }, this.origin);
     if (response !== null) return response.result;
@@ -85,29 +66,11 @@ class ChangeRequest implements IndexRequest {
       this.mayRetry = false;
       throw receiptExpired();
     }
-    this.id = undefined;
+    this.id = null;
     this.isRetry = false;
     throw new ArchipelagoError('unavailable', 'the request was delayed until its id had expired', {
       hint: 'try again',
     });
-  }
-
-  private async sendWithoutId(): Promise<unknown> {
-    const { name } = this;
-    // These fields need feature level 4. Without `inPlace`, the conditions of the request guard the copy.
-    const { inPlace: _inPlace, writer: _writer, ...request } = this.request as Partial<Commit>;
-    try {
-      return await this.ask(
-        name,
-        (this.isRetry ? request : withoutTombstoneCheck(name, request)) as never,
-        this.origin,
-      );
-    } catch (error) {
-      const { code } = ArchipelagoError.from(error, name);
-      if (code !== 'unavailable' && code !== 'stale-epoch') this.isRetry = true;
-      if (this.isRetry && !CHANGES[name].idempotent) this.mayRetry = false;
-      throw error;
-    }
   }
 }
 
@@ -117,7 +80,7 @@ class RequestIds {
   private readonly sender: string;
   private count = 0;
   private stamp: { readonly value: string; readonly requestedAtMs: number } | null = null;
-  private asking: Promise<string | null> | null = null;
+  private asking: Promise<string> | null = null;
 
   constructor(ask: IndexCaller, clock: Clock, sender: string) {
     this.ask = ask;
@@ -129,19 +92,18 @@ class RequestIds {
     this.stamp = null;
   }
 
-  /** Null below feature level 4. */
-  async next(): Promise<string | null> {
+  async next(): Promise<string> {
     const { stamp: known } = this;
     const stamp =
       known !== null && this.clock.nowMs() - known.requestedAtMs < STAMP_MS ? known.value : await this.newStamp();
-    return stamp === null ? null : `${stamp}${this.sender}:${(this.count++).toString(36)}`;
+    return `${stamp}${this.sender}:${(this.count++).toString(36)}`;
   }
 
-  private newStamp(): Promise<string | null> {
+  private newStamp(): Promise<string> {
     const requestedAtMs = this.clock.nowMs();
     this.asking ??= this.ask('stamp', {})
       .then((value) => {
-        if (value !== null) this.stamp = { value, requestedAtMs };
+        this.stamp = { value, requestedAtMs };
         return value;
       })
       .finally(() => {
@@ -149,19 +111,4 @@ class RequestIds {
       });
     return this.asking;
   }
-}
-
-/**
- * Without an id, the owner takes the tombstone of the named upload as proof that a POST or DELETE was applied, even if
- * another client caused it. A first attempt therefore names no upload, provided that its conditions protect a newer
- * object should the attempt arrive late.
- */
-function withoutTombstoneCheck(name: Change, request: unknown): unknown {
-  if (name !== 'remove' && name !== 'changeObject') return request;
-  const change = request as ObjectRemoval | ObjectChange;
-  return namesVersion(change.conditions) ? { ...change, upload: '' } : change;
-}
-
-function namesVersion({ match, unmodifiedSinceMs, deleteAt }: Conditions): boolean {
-  return match?.includes('*') === false || unmodifiedSinceMs !== undefined || deleteAt !== undefined;
 }

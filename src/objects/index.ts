@@ -149,7 +149,6 @@ export {
   openOther,
   openRequest,
   type RequestContext,
-  requireObjectFeature,
   whileAuthorized,
   withConditionValues,
 } from './operations/context.ts';

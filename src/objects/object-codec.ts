@@ -1,4 +1,4 @@
-/** The stored form of objects and tombstones. Version 1 is the format of 0.3.0, which feature level 3 still writes. */
+/** The stored form of objects and tombstones. Version 1 is the format of 0.3.0. */
 
 import { EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';

@@ -12,9 +12,9 @@ export interface PostedRecord {
   readonly bytes: number;
   /** Whether `bytes` are part of the `postedBytes` of the user's own account. */
   readonly isCounted: boolean;
-  /** From feature level 5: the tag of the pending upload that pays for the block instead. */
+  /** The tag of the pending upload that pays for the block instead. */
   readonly payer?: string | undefined;
-  /** From feature level 5: whether the entry is one of the account's `postedHashes`. */
+  /** Whether the entry is one of the account's `postedHashes`. */
   readonly isLimited?: boolean;
   /** The tags of the uploads that have got a 409 and need the block. */
   readonly uploads: readonly string[];

@@ -15,7 +15,7 @@ export interface VersionHistory {
   readonly marker: number;
   /** The number of the `null` version if it is among the old versions, or 0. */
   readonly nullVersion: number;
-  /** From feature level 5: how many versions restores have added. Only they add one below the newest. */
+  /** How many versions restores have added. Only they add one below the newest. */
   readonly insertions?: number;
 }
 

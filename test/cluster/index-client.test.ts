@@ -13,43 +13,39 @@ import { Channel, fromJson, LinePort, type None, toJson } from '../../src/rpc/in
 import { temporaryDirectory } from '../e2e/support/clients.ts';
 
 it.each([
-  { level: 3, name: 'removeAll', code: 'timeout', attempts: 1 },
-  { level: 3, name: 'removeAll', code: 'unavailable', attempts: 2 },
-  { level: 3, name: 'removeAll', code: 'stale-epoch', attempts: 2 },
-  { level: 3, name: 'look', code: 'timeout', attempts: 2 },
-  { level: 3, name: 'look', code: 'corrupt', attempts: 1 },
-  { level: 4, name: 'removeAll', code: 'timeout', attempts: 2 },
-] as const)(
-  'at level $level, $name that fails with $code is sent $attempts times',
-  async ({ level, name, code, attempts }) => {
-    let received = 0;
-    const files = async (request: IndexCall) => {
-      if (request.name === 'stamp') return level === 4 ? 'stamp' : null;
-      if (++received === 1) throw new ArchipelagoError(code, 'planted');
-      return request.name === 'once' ? { result: 'done' } : 'done';
-    };
-    const path = join(temporaryDirectory(), 'files.sock');
-    const sockets: Socket[] = [];
-    const server = createServer((socket) => {
-      new Channel<IndexRouterMethods, None>(
-        new LinePort(socket),
-        { files, relay: (request) => files(fromJson(request)).then(toJson) },
-        { name: 'the client', methods: {} },
-        systemClock,
-      );
-      sockets.push(socket);
-    }).listen(path);
-    onTestFinished(() => {
-      for (const socket of sockets) socket.destroy();
-      server.close();
-    });
-    await once(server, 'listening');
-    const outcome = await new IndexClient(path, systemClock)
-      .call(name, {} as never)
-      .catch((error: ArchipelagoError) => error.code);
-    expect([outcome, received]).toEqual([attempts === 1 ? code : 'done', attempts]);
-  },
-);
+  { name: 'removeAll', code: 'unavailable', attempts: 2 },
+  { name: 'removeAll', code: 'stale-epoch', attempts: 2 },
+  { name: 'look', code: 'timeout', attempts: 2 },
+  { name: 'look', code: 'corrupt', attempts: 1 },
+  { name: 'removeAll', code: 'timeout', attempts: 2 },
+] as const)('$name that fails with $code is sent $attempts times', async ({ name, code, attempts }) => {
+  let received = 0;
+  const files = async (request: IndexCall) => {
+    if (request.name === 'stamp') return 'stamp';
+    if (++received === 1) throw new ArchipelagoError(code, 'planted');
+    return request.name === 'once' ? { result: 'done' } : 'done';
+  };
+  const path = join(temporaryDirectory(), 'files.sock');
+  const sockets: Socket[] = [];
+  const server = createServer((socket) => {
+    new Channel<IndexRouterMethods, None>(
+      new LinePort(socket),
+      { files, relay: (request) => files(fromJson(request)).then(toJson) },
+      { name: 'the client', methods: {} },
+      systemClock,
+    );
+    sockets.push(socket);
+  }).listen(path);
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  await once(server, 'listening');
+  const outcome = await new IndexClient(path, systemClock)
+    .call(name, {} as never)
+    .catch((error: ArchipelagoError) => error.code);
+  expect([outcome, received]).toEqual([attempts === 1 ? code : 'done', attempts]);
+});
 
 it('a request that only reaches previous owners ends with timeout, which clients see as 503', async () => {
   const clock = new ManualClock();

@@ -50,7 +50,6 @@ async function twoNodes(answer: (node: string, name: keyof IndexCalls) => Promis
       registry: { propose: () => Promise.reject(new Error('there is a table')) },
       linkTo: () => linkBetween(member, place === 0 ? second : first),
       links: () => [],
-      supports: async () => false,
       clock: systemClock,
     });
     member.host.handle('bulk', routes.withFallback(echo));
@@ -73,19 +72,19 @@ longOnly(it)('the index owner serves the request, however long the response is',
   expect(await here.ask('objects', LIST)).toEqual([]);
 });
 
-it('a request is retried until there is an owner, except a bulk delete with an unknown outcome', async () => {
+it('a request is retried until there is an owner', async () => {
   const refusals = ['stale-epoch', 'timeout', 'unavailable'] as const;
   const asked: string[] = [];
   const [here] = await twoNodes(async (_, name) => {
+    if (name === 'stamp') return 'stamp';
     const code = refusals[asked.push(name) - 1];
     if (code !== undefined) throw new ArchipelagoError(code, 'planted');
-    return null;
+    return { result: [] };
   });
   here.routes.update(ownedBy('n1'));
   await here.routes.begin();
-  await expect(here.ask('removeAll', { account: 'demo', doomed: [] })).rejects.toMatchObject({ code: 'timeout' });
-  expect(await here.ask('changeAccount', { account: 'demo', headers: {} })).toBe(null);
-  expect(asked).toEqual(['removeAll', 'removeAll', 'changeAccount', 'changeAccount']);
+  expect(await here.ask('removeAll', { account: 'demo', doomed: [] })).toEqual([]);
+  expect(asked).toEqual(['once', 'once', 'once', 'once']);
 });
 
 it('a lookup passes the changes that wait for the journal of the index', async () => {

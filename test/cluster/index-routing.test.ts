@@ -3,7 +3,6 @@
  * responses of any size.
  */
 import { afterEach, describe, expect, it } from 'vitest';
-import { supports } from '../../src/base/index.ts';
 import { retrying } from '../../src/cluster/index-client.ts';
 import type { IndexProcessMethods } from '../../src/cluster/index-methods.ts';
 import { IndexRoutes } from '../../src/cluster/index-routes.ts';
@@ -40,7 +39,6 @@ async function threeNodes() {
       registry: { propose: () => Promise.reject(new Error('the index exists')) },
       linkTo: (name) => links.find((link) => link.name === name) ?? null,
       links: () => links,
-      supports: async (feature) => supports(node.level, feature),
       clock: systemClock,
     });
     member.host.handle('bulk', routes.withFallback(echo));

@@ -111,7 +111,6 @@ describe('calls to the owner of the object index', () => {
       registry: { propose: () => Promise.reject(new Error('the index exists')) },
       linkTo: () => link,
       links: () => [],
-      supports: async () => true,
       clock: new ManualClock(),
     });
     routes.update({ owner: { node: 'n2' } } as VolumeRecord);

@@ -5,7 +5,6 @@ import { ArchipelagoError, nextTurn, silentLog } from '../../src/base/index.ts';
 import { INDEX_PROCESS, type IndexProcessMethods } from '../../src/cluster/index-methods.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { serveIndex } from '../../src/node/index/services.ts';
-import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { Channel, memoryPorts } from '../../src/rpc/index.ts';
 
 describe.each(['full scan', 'scoped cycle'])('a %s', (kind) => {
@@ -24,7 +23,7 @@ describe.each(['full scan', 'scoped cycle'])('a %s', (kind) => {
     }));
     const barrier = async (): Promise<void> => {
       await nextTurn();
-      await index.request('table', { volumes: [...registry.records()], level: LATEST_LEVEL } as never);
+      await index.request('table', { volumes: [...registry.records()] } as never);
     };
     const index = new Channel<object, IndexProcessMethods>(port, { barrier, copied }, INDEX_PROCESS, systemClock);
     const gc = { maxOperationsPerSecond: 1_000_000, memoryBytes: 64 << 20 };

@@ -5,10 +5,9 @@ import { FairTurns, silentLog } from '../../src/base/index.ts';
 import { openMemoryStore } from '../../src/blocker/index.ts';
 import { INDEX_PROCESS, type IndexProcessMethods } from '../../src/cluster/index-methods.ts';
 import { type IndexEnvironment, serveIndex } from '../../src/node/index/services.ts';
-import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import { Channel, memoryPorts, type None, toJson } from '../../src/rpc/index.ts';
 
-test('a call waits for the turn of its payer, or else of the account that it names', async () => {
+async function start() {
   const clock = new ManualClock();
   const turns = new FairTurns(clock);
   const next = vi.spyOn(turns, 'next').mockRejectedValue(new Error('no turn'));
@@ -17,9 +16,20 @@ test('a call waits for the turn of its payer, or else of the account that it nam
   serveIndex(childPort, clock, async () => ({ store: openMemoryStore(), log: silentLog, turns, listen }));
   const index = new Channel<None, IndexProcessMethods>(port, {}, INDEX_PROCESS, clock);
   await index.request('start', { config: { name: 'n1', gc: {} }, bootId: 'boot' } as never);
-  await index.request('table', { volumes: [], level: LATEST_LEVEL } as never);
+  await index.request('table', { volumes: [] } as never);
+  return { index, next, listen };
+}
+
+test('a call waits for the turn of its payer, or else of the account that it names', async () => {
+  const { index, next, listen } = await start();
   const request = { account: 'demo' };
   await expect(index.request('relay', toJson({ name: 'look', request, payer: 'other' }))).rejects.toThrow('no turn');
   await expect(listen.mock.calls[0]![0]({ name: 'objects', request })).rejects.toThrow('no turn');
   expect(next.mock.calls.map(String)).toEqual(['other,true', 'demo,false']);
+});
+
+test('a change without a request id is refused, because its retry could not be recognized', async () => {
+  const { index } = await start();
+  const change = toJson({ name: 'remove', request: { account: 'demo' } });
+  await expect(index.request('relay', change)).rejects.toThrow('has no request id');
 });

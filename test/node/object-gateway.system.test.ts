@@ -221,7 +221,7 @@ test('a gateway is ready although the first page of the index is lost, but not w
 test('contention in the index is no failure of the gateway, unlike an outage', async () => {
   const { world, monitor, request, inFlight } = await start();
   const receipts = { change: async (_attempt: null, _keys: unknown, decide: (found: []) => unknown) => decide([]) };
-  const steps = new Steps(receipts as never, { isOpen: () => true, epoch: 1, level: () => LATEST_LEVEL });
+  const steps = new Steps(receipts as never, { isOpen: () => true, epoch: 1 });
   let runs = 0;
   const contend = () => steps.run(null, [], (step) => step.get(Uint8Array.of(runs++)));
   const outage = () => Promise.reject(new ArchipelagoError('unavailable', 'no owner'));

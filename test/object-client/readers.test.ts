@@ -126,12 +126,6 @@ describe('a deletion', () => {
     await restore('box/notes', false);
     expect(await access()).toEqual(before.filter((each) => /^(bob|eve) /.test(each)));
   });
-
-  it('is refused below feature level 7 before it deletes anything', async () => {
-    const { rm, access, before } = await start({ level: () => 6 });
-    await expect(rm('box/notes')).rejects.toThrow('cannot end shares');
-    expect(await access()).toEqual(before);
-  });
 });
 
 type Box = Awaited<ReturnType<typeof start>>;

@@ -1,6 +1,5 @@
 /** `objects mv` carries shares and links, and exposes nothing that a share hides. */
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { json } from '../../src/gateway/object-http/exchange.ts';
 import { Step } from '../../src/objects/index/step.ts';
 import { SHARING_LIMITS } from '../../src/objects/sharing/grants.ts';
 import { send } from '../gateway/swift/client.ts';
@@ -153,18 +152,6 @@ it('a recipient carries nothing, exposes nothing, and learns nothing about other
   const body = JSON.stringify({ names: [['notes/diary', 'notes/d']] });
   const checked = await send(swift, { method: 'POST', path: 'demo/box?move=check', body }, readers.eve);
   expect(JSON.parse(String(checked.body))).toEqual({ exposures: [null] });
-});
-
-it.each(['level 5', 'version 0.5.0'])('%s refuses what would expose, and reports that shares stay', async (kind) => {
-  const { mv, intercept, notices } = await startMovers({ ...NOTES, links: {} }, { level: () => 5 });
-  if (kind !== 'level 5')
-    intercept(async ({ url }, handle) =>
-      url === '/info' ? json({ pithos: { max_hashes: 1 }, sharing: {} }) : handle(),
-    );
-  await expect(mv(...RENAME)).rejects.toThrow('2 hidden objects');
-  await expect(mv('box/notes/diary', 'box/notes/d')).rejects.toThrow('1 hidden object');
-  await mv('box/notes', 'box/n');
-  expect(notices).toEqual([expect.stringContaining('No share or link has moved')]);
 });
 
 it('a bucket at the limit of shared paths renames them in several steps, but gains none', async () => {

@@ -1,4 +1,3 @@
-/** Which blocks `sync` transfers, and how it handles faults. */
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { silentLog } from '../../src/base/index.ts';
@@ -157,8 +156,9 @@ describe('a session', () => {
     expect(requests).toEqual(['GET /auth/v1.0', 'GET /info']);
   });
 
-  it('names the upgrade below feature level 4', async () => {
-    const { sync, write, names } = await startGateway({ supports: async () => false });
+  it('refuses a gateway that lacks an extension, and names the upgrade', async () => {
+    const { sync, write, names, intercept } = await startGateway();
+    intercept(async ({ url }, handle) => (url === '/info' ? json({ pithos: { max_hashes: 9 }, moves: {} }) : handle()));
     write({ disk: image('a', 'b') });
     const error = await sync('disk', DISK).catch((thrown) => thrown);
     expect([error.code, await names()]).toEqual(['unsupported-version', []]);

@@ -4,7 +4,6 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { SortedTable } from '../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { FEATURES } from '../../src/base/index.ts';
 import { LISTED_AT_ONCE } from '../../src/objects/calls.ts';
 import { objectKey } from '../../src/objects/core/keys.ts';
 import { type ListQuery, listRows } from '../../src/objects/core/listing.ts';
@@ -52,7 +51,6 @@ function containerOf(given: readonly string[]) {
     table,
     clock: new ManualClock(),
     epoch: 1,
-    level: () => FEATURES.objects,
     isOpen: () => true,
     snapshots: new SnapshotsInMemory().of(1),
   });

@@ -10,7 +10,7 @@ import { PageCache } from '../../src/mapper/index.ts';
 import { BLOCK_BYTES } from '../../src/objects/core/pieces.ts';
 import { DiskBlocks } from '../../src/objects/data/disk-blocks.ts';
 import { ObjectData, type WrittenObject } from '../../src/objects/data/object-data.ts';
-import { LEVEL_3, TARGET } from './support.ts';
+import { NO_INDEX, runsOfUpload, TARGET } from './support.ts';
 
 const MIB = 1 << 20;
 
@@ -36,7 +36,7 @@ function dataOf(uploadBytes: number): ObjectData {
     },
     release: (generation: Generation) => void open.delete(generation),
   };
-  return new ObjectData({ ...LEVEL_3, blockStore: store, names, clock, uploadBytes, pageCache: new PageCache() });
+  return new ObjectData({ index: NO_INDEX, blockStore: store, names, clock, uploadBytes, pageCache: new PageCache() });
 }
 
 /** All blocks differ, because the block size is not a multiple of the pattern's length. */
@@ -70,7 +70,7 @@ describe('an upload', () => {
       blockBytes: BLOCK_BYTES,
       etag: createHash('md5').update(content).digest('hex'),
     });
-    expect(written.blocks).toEqual([{ generation: written.generation, first: 0, count: 3 }]);
+    expect(runsOfUpload(written)).toEqual([{ generation: written.generation, first: 0, count: 3 }]);
     await fc.assert(
       fc.asyncProperty(fc.nat(content.byteLength), fc.nat(3 * MIB), async (start, length) => {
         const end = Math.min(start + length, content.byteLength);
@@ -82,13 +82,13 @@ describe('an upload', () => {
 
   it('shares a generation if it is small, and otherwise has its own from block 0', async () => {
     const [small, , next] = [await put(bytes(10)), await put(bytes(0)), await put(bytes(BLOCK_BYTES + 1))];
-    expect(next.blocks).toEqual([{ generation: small.generation, first: 1, count: 2 }]);
+    expect(runsOfUpload(next)).toEqual([{ generation: small.generation, first: 1, count: 2 }]);
     const unknown = await put(bytes(BLOCK_BYTES + 1), null);
     expect(unknown.generation).not.toBe(small.generation);
-    expect(unknown.blocks).toEqual([{ generation: unknown.generation, first: 0, count: 2 }]);
-    expect(await put(bytes(7), null)).toMatchObject({ generation: small.generation, blocks: [{ first: 3, count: 1 }] });
+    expect(runsOfUpload(unknown)).toEqual([{ generation: unknown.generation, first: 0, count: 2 }]);
+    expect(runsOfUpload(await put(bytes(7), null))).toEqual([{ generation: small.generation, first: 3, count: 1 }]);
     const empty = await put(bytes(0), null);
-    expect(empty).toMatchObject({ blocks: [], size: 0, generation: small.generation });
+    expect(empty).toMatchObject({ pieces: [], size: 0, generation: small.generation });
     expect([...open]).toEqual([small.generation]);
     clock.advance(60_000);
     expect([...open]).toEqual([]);

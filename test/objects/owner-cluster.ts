@@ -99,8 +99,6 @@ export class OwnerNode {
   livenessEpoch: LivenessEpoch;
   /** A partitioned node receives no registry updates, except with the response to a command of its own. */
   isPartitioned = false;
-  /** The feature level that this node has applied. */
-  level: number = LATEST_LEVEL;
   private readonly cluster: OwnerCluster;
   private readonly lease: NodeLease;
   private uploads = 0;
@@ -119,7 +117,6 @@ export class OwnerNode {
       blockStore: this.interceptStore(cluster.store),
       pageCache: new PageCache(),
       lease: () => this.lease.current,
-      level: () => this.level,
       bootId: 'boot',
       clock,
       log: silentLog,

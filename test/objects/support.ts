@@ -1,7 +1,10 @@
 /** Helpers for tests that control time and the order of asynchronous calls. */
+
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type ErrorCode, nextTurn } from '../../src/base/index.ts';
 import type { ObjectCalls } from '../../src/objects/calls.ts';
+import { runsOf } from '../../src/objects/core/pieces.ts';
+import type { WrittenObject } from '../../src/objects/data/object-data.ts';
 
 /** A manual clock whose wall time differs from its monotonic time, so that code that uses the wrong one fails. */
 export class TestClock extends ManualClock {
@@ -64,6 +67,7 @@ export class Interceptor {
   }
 }
 
-/** The options of an `ObjectData` at feature level 3, which sends none of the calls for pieces. */
-export const LEVEL_3 = { index: {} as ObjectCalls, supports: async () => false };
-export const TARGET = { account: 'demo', tenant: 'demo', isDeduplicated: true };
+/** Uploads of a few blocks without deduplication send no call to the index. */
+export const NO_INDEX = {} as ObjectCalls;
+export const TARGET = { account: 'demo', tenant: 'demo', isDeduplicated: false };
+export const runsOfUpload = ({ pieces }: WrittenObject) => runsOf(pieces!);

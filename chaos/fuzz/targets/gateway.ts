@@ -8,7 +8,6 @@ import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { TicketDownloads } from '../../../src/gateway/swift/tickets/downloads.ts';
 import { PageCache, type TableEntry } from '../../../src/mapper/index.ts';
 import * as objects from '../../../src/objects/index.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { SortedTable } from '../../fixtures/sorted-table.ts';
 import { ManualClock } from '../../sim/manual-clock.ts';
 
@@ -53,13 +52,12 @@ const credentialService = {
 
 export function openGateway(entries: readonly TableEntry[] = []) {
   const [table, clock] = [new SortedTable(entries), stoppedClock()];
-  const rules = { epoch: 1, isOpen: () => true, level: () => LATEST_LEVEL, snapshots: {} as never };
+  const rules = { epoch: 1, isOpen: () => true, snapshots: {} as never };
   const index = new objects.ObjectService({ table, clock, ...rules });
   // The copied entries have lower generations.
   let generation = entries.length * 1000;
   const data = new objects.ObjectData({
     ...{ blockStore: openMemoryStore(), index, clock, uploadBytes: 64 << 20, pageCache: new PageCache() },
-    supports: async () => true,
     names: { take: async () => ++generation as Generation, release: () => undefined },
   });
   const virtual = { has: () => false, containers: async () => [] } as unknown as objects.VirtualContainers;

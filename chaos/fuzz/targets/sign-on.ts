@@ -27,6 +27,7 @@ const createSignOn = () =>
     ...{ authentication, clock: stoppedClock(), log: silentLog, transport },
     settings: {
       ...{ issuer: ORIGIN, clientId: 'client', clientSecretFile: null, scopes: ['email'], label: '' },
+      ...{ clientAuthentication: 'auto', caFile: null, shareByAddress: false },
       newAccounts: { claim: 'realm.roles', value: 'staff', quotaBytes: 1, quotaObjects: 1 },
     },
     async findUser({ person, quota, label }) {

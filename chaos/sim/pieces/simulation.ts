@@ -212,7 +212,7 @@ export class PiecesSimulation extends IndexSimulation {
   }
 
   private async remove(object: SimObject): Promise<void> {
-    if (object.content !== null) await this.ask('remove', { ...object.key, upload: '', conditions: {} });
+    if (object.content !== null) await this.ask('remove', { ...object.key, conditions: {} });
     object.content = null;
   }
 

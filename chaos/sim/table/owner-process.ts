@@ -44,7 +44,6 @@ export class OwnerProcess {
       blockStore: this.store,
       pageCache: new PageCache(),
       lease: () => lease,
-      level: () => registry.level,
       bootId: `boot ${ground.boot}`,
       clock: this.clock,
       log: silentLog,

@@ -214,7 +214,7 @@ export class TableSimulation extends IndexSimulation {
   private async remove(file: File): Promise<void> {
     const place = { account: ACCOUNT, container: file.container, name: file.name };
     const { object } = await this.ask('look', place);
-    if (object !== null) await this.ask('remove', { ...place, upload: object.upload, conditions: {} });
+    if (object !== null) await this.ask('remove', { ...place, conditions: {} });
     this.counts.removals++;
     file.upload = null;
   }
@@ -232,7 +232,7 @@ export class TableSimulation extends IndexSimulation {
     const empty = { size: 0, blockBytes: 1, blocks: [], etag: upload, contentType: '', headers: {}, deleteAt: null };
     const [put, removal] = await Promise.all([
       this.requests.attempt('commit', { ...place, upload, generation: names.generation, conditions, ...empty }),
-      this.requests.attempt('remove', { ...place, upload: object.upload, conditions }),
+      this.requests.attempt('remove', { ...place, conditions }),
     ]);
     const isStored = put !== UNKNOWN && !('refused' in put);
     names.end(!isStored);

@@ -2,7 +2,7 @@
  * `/healthcheck?ready`, for load balancers. A gateway stays ready during a failover, through which its requests wait:
  * otherwise one node's failure would take all gateways out of service. Concurrent checks share their calls.
  */
-import { ArchipelagoError, type Clock, withTimeout } from '../../base/index.ts';
+import { type Clock, withTimeout } from '../../base/index.ts';
 import { type HttpRequest, type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
 
 /** A request waits as long for the index. A slow failover delays all gateways alike. */
@@ -55,11 +55,7 @@ export class Readiness implements ProtocolHandler {
   }
 
   private async check(): Promise<string | null> {
-    const problem = await this.options.nodeProblem().catch((error: unknown) => {
-      // After an upgrade, the parent may be a control process of 0.5.0, which lacks the method.
-      const isOld = ArchipelagoError.from(error, 'readiness').code === 'invalid-argument';
-      return isOld ? null : 'the control process does not respond';
-    });
+    const problem = await this.options.nodeProblem().catch(() => 'the control process does not respond');
     if (problem !== null) return problem;
     // A slow lookup continues, and counts for later checks.
     await withTimeout(this.lookUp(), LOOKUP_WAIT_MS, this.options.clock).catch(() => undefined);

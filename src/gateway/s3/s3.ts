@@ -76,7 +76,6 @@ export class S3 implements http.ProtocolHandler {
     let request: S3Request | undefined;
     let response: HttpResponse;
     try {
-      await core.requireObjectFeature(this.core, 's3');
       target = parseTarget(received, this.domain);
       if (received.method === 'OPTIONS') response = await handlePreflight(received, objectCore, target.bucket);
       else {

@@ -61,7 +61,7 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
     context,
     {
       ...withContainerQuota(parseMetadata('container', headers), headers),
-      ...(await parseDeduplication(request, context)),
+      ...parseDeduplication(request),
     },
     method === 'PUT',
     parseVersioning(headers),
@@ -69,12 +69,11 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
   return empty(method === 'POST' ? postStatus(request) : isNew ? 201 : 202);
 }
 
-async function parseDeduplication({ headers }: SwiftRequest, context: core.RequestContext): Promise<core.Headers> {
+function parseDeduplication({ headers }: SwiftRequest): core.Headers {
   const policy = firstHeader(headers, core.DEDUPLICATION_POLICY)?.toLowerCase();
   if (policy === undefined) return {};
   if (!['', 'auto', 'none'].includes(policy))
     throw new ArchipelagoError('invalid-argument', 'X-Container-Policy-Deduplication must be auto or none.');
-  await core.requireObjectFeature(context.core, 'deduplication');
   return { [core.DEDUPLICATION_POLICY]: policy === 'none' ? policy : '' };
 }
 

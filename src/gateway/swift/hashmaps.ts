@@ -34,7 +34,6 @@ const longHashmaps: string[] = [];
 
 export async function hashmapResponse(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const object = await core.getObject(context);
-  await core.requireObjectFeature(context.core, 'hashmaps');
   if ((request.query.get('format') ?? 'json') !== 'json') return text(406, 'A hashmap needs format=json.');
   const { range: _range, ...conditions } = request.headers;
   const plain = downloadResponse(object, conditions);

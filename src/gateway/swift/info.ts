@@ -23,8 +23,7 @@ import { SEARCH_LIMITS } from './search.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
 import { TICKET_LIMITS } from './tickets/issue.ts';
 
-/** Each flag covers all features of its level. */
-export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean, hasRenames: boolean): object {
+export function infoOf(version: string): object {
   return {
     swift: {
       version,
@@ -45,45 +44,40 @@ export function infoOf(version: string, hasExtensions: boolean, hasKeys: boolean
     bulk_delete: { max_deletes_per_request: MAX_REMOVED, max_failed_deletes: MAX_REMOVED },
     tempurl: { methods: SIGNED_METHODS, allowed_digests: DIGESTS },
     pithos: { block_size: BLOCK_BYTES, block_hash: BLOCK_HASH, max_hashes: MAX_HASHES },
-    // Clients use what is listed, so a feature that still gives 501 must be absent.
-    ...(hasExtensions && {
-      account_quotas: {},
-      container_quotas: {},
-      object_versioning: {},
-      readers: { max_checked_names: MAX_CHECKED, ends_shares: hasRenames },
-      dlo: { max_segments: MANIFEST_LIMITS.totalSegments },
-      sharing: {
-        max_paths_per_container: SHARING_LIMITS.paths,
-        max_path_depth: SHARING_LIMITS.depth,
-        max_entries: SHARING_LIMITS.grants,
-        max_header_size: SHARING_LIMITS.grantBytes,
-        max_groups: SHARING_LIMITS.groups,
-        max_groups_size: SHARING_LIMITS.groupBytes,
-      },
-      slo: {
-        max_manifest_segments: MANIFEST_LIMITS.segments,
-        max_manifest_size: MANIFEST_LIMITS.bytes,
-        max_manifest_depth: MANIFEST_LIMITS.depth,
-        min_segment_size: 1,
-        allow_async_delete: false,
-      },
-    }),
-    ...(hasKeys && {
-      trash: { max_retention_seconds: MAX_RETENTION_MS / 1000 },
-      usage: {},
-      sessions: {},
-      tickets: { lifetime_seconds: TICKET_LIMITS.seconds, max_names: TICKET_LIMITS.names },
-      search: { max_scanned_names: SEARCH_LIMITS.scannedNames, listing_limit: SEARCH_LIMITS.rows },
-      account_reset: {},
-      sharing_conditions: {},
-      public_links: { folders: true, expiry: true, listing_limit: MAX_LINK_ROWS },
-      keys: {
-        max_keys: CREDENTIAL_LIMITS.keys,
-        max_member_keys: CREDENTIAL_LIMITS.memberKeys,
-        max_members: CREDENTIAL_LIMITS.members,
-      },
-    }),
-    moves: { max_checked_names: MAX_CHECKED, carries_shares: hasKeys, ...(hasRenames && { needs_no_quota: true }) },
+    account_quotas: {},
+    container_quotas: {},
+    object_versioning: {},
+    readers: { max_checked_names: MAX_CHECKED, ends_shares: true },
+    dlo: { max_segments: MANIFEST_LIMITS.totalSegments },
+    sharing: {
+      max_paths_per_container: SHARING_LIMITS.paths,
+      max_path_depth: SHARING_LIMITS.depth,
+      max_entries: SHARING_LIMITS.grants,
+      max_header_size: SHARING_LIMITS.grantBytes,
+      max_groups: SHARING_LIMITS.groups,
+      max_groups_size: SHARING_LIMITS.groupBytes,
+    },
+    slo: {
+      max_manifest_segments: MANIFEST_LIMITS.segments,
+      max_manifest_size: MANIFEST_LIMITS.bytes,
+      max_manifest_depth: MANIFEST_LIMITS.depth,
+      min_segment_size: 1,
+      allow_async_delete: false,
+    },
+    trash: { max_retention_seconds: MAX_RETENTION_MS / 1000 },
+    usage: {},
+    sessions: {},
+    tickets: { lifetime_seconds: TICKET_LIMITS.seconds, max_names: TICKET_LIMITS.names },
+    search: { max_scanned_names: SEARCH_LIMITS.scannedNames, listing_limit: SEARCH_LIMITS.rows },
+    account_reset: {},
+    sharing_conditions: {},
+    public_links: { folders: true, expiry: true, listing_limit: MAX_LINK_ROWS },
+    keys: {
+      max_keys: CREDENTIAL_LIMITS.keys,
+      max_member_keys: CREDENTIAL_LIMITS.memberKeys,
+      max_members: CREDENTIAL_LIMITS.members,
+    },
+    moves: { max_checked_names: MAX_CHECKED, carries_shares: true, needs_no_quota: true },
     tempauth: { account_acls: false },
   };
 }

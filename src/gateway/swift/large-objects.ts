@@ -88,7 +88,7 @@ export async function uploadManifest(
   { length, ...fields }: ManifestFields & { readonly length: number | null },
   created: (committed: core.Committed) => HttpResponse,
 ): Promise<HttpResponse> {
-  await core.checkManifestWriter(context);
+  core.checkManifestWriter(context);
   const tooLarge = text(413, `A manifest must not exceed ${MANIFEST_LIMITS.bytes} bytes.`);
   if ((length ?? 0) > MANIFEST_LIMITS.bytes) return tooLarge;
   const release = context.core.data.manifests.reserve(core.targetOf(context).tenant, length ?? MANIFEST_LIMITS.bytes);

@@ -31,7 +31,7 @@ export const isUserMetadata = (name: string) => name.startsWith('x-object-meta-'
 
 /**
  * As in Swift, an object keeps user metadata that a request sends with an empty value. In a copy, an empty value
- * removes an entry of the `source`, on which clients of version 0.6.0 may rely.
+ * removes an entry of the `source`.
  */
 export function keepEmptyValues(metadata: Headers, headers: HttpRequest['headers'], source: Headers = {}): Headers {
   const empty = Object.keys(metadata).filter(

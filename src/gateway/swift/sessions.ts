@@ -17,7 +17,6 @@ async function signIn(request: HttpRequest, objectCore: core.ObjectCore): Promis
   const { user, key } = await readJson(request.body);
   if (typeof user !== 'string' || typeof key !== 'string')
     return text(400, 'The body must be {"user":"ACCOUNT:USER","key":"KEY"}.');
-  await core.requireObjectFeature(objectCore, 'sessions');
   const [account, name = ''] = split(user, ':');
   const issued = await objectCore.authentication.authenticate(account, name, key, true);
   if (issued === 'busy') return text(503, 'Too many authentication requests are in flight.');

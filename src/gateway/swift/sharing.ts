@@ -37,11 +37,10 @@ export function withSharing(request: SwiftRequest, context: core.RequestContext,
   return describe(request, { ...context, resource: { account, container, name } }, next);
 }
 
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: this function is older than the limit.
 async function change(request: SwiftRequest, context: core.RequestContext, next: Handler): Promise<HttpResponse> {
   const { method, headers, query } = request;
   const { account, container, name } = context.resource;
-  let sharing = await parseSharing(request, context);
+  let sharing = parseSharing(request, context);
   const expected = firstHeader(headers, 'x-if-sharing');
   if (expected !== undefined) {
     // A POST changes the object in a separate step, which the condition would not guard.
@@ -56,17 +55,13 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
     if (grantsNothing) return next(request, context);
     throw invalid('Only objects and folders can be shared. For a whole container, use X-Container-Read and -Write.');
   }
-  if (!grantsNothing) await core.requireObjectFeature(context.core, 'sharing');
   if (!grantsNothing) sharing = { ...sharing, ...(await core.accessFence(context)) };
   if (method !== 'POST') {
     if (query.get('delimiter') && !grantsNothing) throw invalid('A copy of a folder cannot share it. Use POST.');
-    // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others. Below feature
-    // level 4, released versions accept an empty `X-Object-Sharing` from every writer too.
-    const isSharingOptional =
-      grantsNothing && (sharing.grants === undefined || !(await context.core.data.supports('sharing')));
+    // Pithos clients send `X-Object-Public: False` with ordinary copies, also into the folders of others.
+    const isSharingOptional = grantsNothing && sharing.grants === undefined;
     return next(request, query.get('delimiter') ? context : { ...context, sharing, isSharingOptional });
   }
-  if (!(await core.canChangeSharing(context))) return next(request, context);
   const target = { ...context, resource: { account, container, name } };
   core.enforceSharing(target, sharing);
   const updatesObject = setsMetadata(request) || (context.found.object !== null && changesAttributes(request));
@@ -98,17 +93,16 @@ const changesAttributes = ({ headers, query }: SwiftRequest) =>
  * rclone sends the headers of a HEAD response back with its POSTs and copies. That must not turn an inherited share
  * into one that outlives the folder's. Only responses have `X-Object-Shared-By`, or a URL in `X-Object-Public`.
  */
-async function parseSharing({ headers }: SwiftRequest, context: core.RequestContext): Promise<core.SharingChange> {
+function parseSharing({ headers }: SwiftRequest, context: core.RequestContext): core.SharingChange {
   const grants = headers['x-object-shared-by'] === undefined ? firstHeader(headers, 'x-object-sharing') : undefined;
   const published = firstHeader(headers, 'x-object-public');
   return {
     ...(grants !== undefined && { grants: core.parseGrants(grants) }),
-    ...(published !== undefined && !published.includes('/v1/') && (await parsePublic(published, context))),
+    ...(published !== undefined && !published.includes('/v1/') && parsePublic(published, context)),
   };
 }
 
-/** Earlier versions refuse a value with a kind or an expiry. They would ignore a separate header. */
-async function parsePublic(value: string, context: core.RequestContext): Promise<core.SharingChange> {
+function parsePublic(value: string, context: core.RequestContext): core.SharingChange {
   if (/^(false|0|no|off|f|n|)$/i.test(value)) return { link: '' };
   const [, kind = '', after] = /^(\w+)(?:\s*;\s*expires-after=([1-9]\d{0,9}|never))?$/.exec(value.toLowerCase()) ?? [];
   if (kind !== 'folder' && !isTrue(kind))
@@ -116,7 +110,7 @@ async function parsePublic(value: string, context: core.RequestContext): Promise
       'X-Object-Public must be true or false, or have the form true|folder[; expires-after=SECONDS|never].',
     );
   const expiresAtMs = after && after !== 'never' ? Math.floor(context.wallMs) + Number(after) * 1000 : null;
-  const link = await core.newLink(context.core, { isFolder: kind === 'folder', expiresAtMs });
+  const link = core.newLink({ isFolder: kind === 'folder', expiresAtMs });
   return { link, ...(after === 'never' && { clearsExpiry: true }) };
 }
 

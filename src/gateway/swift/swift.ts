@@ -39,12 +39,10 @@ interface Client {
 export class Swift implements http.ProtocolHandler {
   private readonly core: core.ObjectCore;
   private readonly version: string;
-  private readonly supports: core.ObjectData['supports'];
   private readonly linkArchives = new ArchiveMemory(LINK_ARCHIVE_MEMORY_BYTES);
 
-  /** `/info` reports the program's `version`. With its own `supports`, it does not depend on the object index. */
-  constructor(objectCore: core.ObjectCore, version: string, supports = objectCore.data.supports) {
-    this.supports = supports;
+  /** `/info` reports the program's `version`. */
+  constructor(objectCore: core.ObjectCore, version: string) {
     this.core = objectCore;
     this.version = version;
   }
@@ -87,15 +85,7 @@ export class Swift implements http.ProtocolHandler {
     const [path = '', query = ''] = split(request.url, '?');
     const endpoint = endpointOf(path);
     if (endpoint === 'healthcheck') return text(200, 'OK');
-    if (endpoint === 'info')
-      return http.json(
-        infoOf(
-          this.version,
-          await this.supports('sharing'),
-          await this.supports('namedKeys'),
-          await this.supports('renames'),
-        ),
-      );
+    if (endpoint === 'info') return http.json(infoOf(this.version));
     if (isAstakosPath(path)) return handleAstakos(request, path, (token) => this.identify(token, client));
     if (endpoint === 'authenticate') return this.authenticate(request, client);
     if (path === SESSION_PATH) return handleSession(request, client.core, tokenOf(request));

@@ -1,6 +1,6 @@
 /**
- * `?trash` on a bucket, and `?usage` on an account. Every change is a POST without a body, which changes nothing at a
- * gateway of version 0.5.0. An unknown parameter is refused, because ignoring a misspelled one would select too much.
+ * `?trash` on a bucket, and `?usage` on an account. Every change is a POST without a body. An unknown parameter is
+ * refused, because ignoring a misspelled one would select too much.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';

@@ -25,7 +25,6 @@ export async function handleVersions(request: SwiftRequest, context: core.Object
   // Without versioning, `null` is the only version.
   if (version === undefined || (version === 'null' && context.found.container?.versioning === undefined))
     return isReading(method) ? withVersion(await next(request, context), context) : next(request, context);
-  await core.requireObjectFeature(context.core, 'versioning');
   if (isReading(method)) {
     // Swift reserves the ids for owners, even that of the current version.
     if (version !== 'null' && query.get('version-id')) core.enforceVersionAccess(context);

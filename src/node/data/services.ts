@@ -3,7 +3,7 @@
  * they serve.
  */
 
-import { type Clock, featureCheck, processExists, type VolumeId } from '../../base/index.ts';
+import { type Clock, processExists, type VolumeId } from '../../base/index.ts';
 import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
@@ -78,7 +78,7 @@ export interface DataServices {
 
 export function createDataServices(options: DataServicesOptions): DataServices {
   const { config, store, links, request, launchIndex, hostBootId, writerPids, ...shared } = options;
-  const { bootId, clock, level, livenessEpoch, log, linkTo } = shared;
+  const { bootId, clock, livenessEpoch, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
   // The method table cannot express which result type belongs to which command.
   const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
@@ -109,7 +109,6 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     request,
     state: () => ({
       volumes: volumes.allRecords(),
-      level: level(),
       livenessEpoch: livenessEpoch(),
       deadlineMs: lease.current.deadline,
     }),
@@ -120,8 +119,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     log,
   });
   const barrier = () => request('barrier', {});
-  const supports = featureCheck(level, barrier);
-  const routes = new IndexRoutes({ config, index, registry, linkTo, links, supports, clock });
+  const routes = new IndexRoutes({ config, index, registry, linkTo, links, clock });
   const countGarbageEvents = () => garbageEvents + index.garbageEvents;
   return {
     config,

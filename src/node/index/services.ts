@@ -1,14 +1,11 @@
 /** The parts of an index process that need no socket: the object index, its repairs, and garbage collection. */
 
 import {
+  ArchipelagoError,
   type Clock,
-  CoalescedRuns,
   type FairTurns,
-  type FeatureCheck,
-  featureCheck,
   type LivenessEpoch,
   type Log,
-  supports,
   type VolumeId,
 } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
@@ -28,6 +25,7 @@ import {
   IndexOwner,
   IndexRepairs,
   type IndexReport,
+  isChange,
   isLightCall,
 } from '../../objects/index-process.ts';
 import { keptSnapshotsOf } from '../../recovery/log-inspection.ts';
@@ -37,9 +35,6 @@ import { GcRuns } from '../../services/gc/runs.ts';
 import { ScopeMembers } from '../../services/gc/scope-members.ts';
 import { IndexMonitor } from '../../services/probes/index-monitor.ts';
 import { NodeLease, type RegistryPort } from '../../volume/index.ts';
-
-/** No rule of the object index has a higher level than this feature. A test enforces that. */
-export const NEWEST_INDEX_FEATURE = 'renames';
 
 export interface IndexEnvironment {
   readonly store: BlockStore;
@@ -116,17 +111,10 @@ class IndexServices {
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly scopes = new ScopeMembers();
   private livenessEpoch = 0 as LivenessEpoch;
-  private level = 0;
-  private readonly confirm: FeatureCheck;
 
   constructor({ config, bootId, store, clock, log, request, turns }: IndexServicesOptions) {
     this.turns = turns;
     this.store = store;
-    const barriers = new CoalescedRuns(() => request('barrier', {}));
-    this.confirm = featureCheck(
-      () => this.level,
-      () => barriers.run(),
-    );
     this.lease = new NodeLease(clock, config.ioTimeoutMs);
     // The method table cannot express which result type belongs to which command.
     const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
@@ -138,7 +126,6 @@ class IndexServices {
     const context = {
       node: config.name,
       livenessEpoch: () => this.livenessEpoch,
-      level: () => this.level,
       limits: config.accountLimits,
       lease: () => this.lease.current,
       registry,
@@ -182,8 +169,7 @@ class IndexServices {
     this.lease.begin(livenessEpoch);
   }
 
-  replaceAll({ volumes, level }: Omit<RegistryTable, 'nodes'>): void {
-    this.level = level;
+  replaceAll({ volumes }: Pick<RegistryTable, 'volumes'>): void {
     this.records.clear();
     this.scopes.clear();
     for (const record of volumes) this.scopes.put(record);
@@ -199,18 +185,13 @@ class IndexServices {
     } else if ('removed' in notice) {
       this.scopes.delete(this.records.get(notice.removed));
       this.records.delete(notice.removed);
-    } else if ('level' in notice) this.level = notice.level;
+    }
   }
 
-  /** The steps of the index read the level synchronously, so it must be current before a call starts. */
   serve(call: ChargedCall): Promise<unknown> {
-    if (supports(this.level, NEWEST_INDEX_FEATURE)) return this.serveInTurn(call);
-    return this.confirm(NEWEST_INDEX_FEATURE).then(() =>
-      call.name === 'stamp' && !supports(this.level, 'receipts') ? null : this.serveInTurn(call),
-    );
-  }
-
-  private serveInTurn(call: ChargedCall): Promise<unknown> {
+    // Without an id, a retry could apply the change twice.
+    if (isChange(call.name))
+      return Promise.reject(new ArchipelagoError('unavailable', `the change '${call.name}' has no request id`));
     if (this.turns === undefined) return this.monitor.serve(call);
     const { name, request, payer } = call;
     return this.turns

@@ -1,9 +1,9 @@
 /** Assembles the components of an object gateway process. */
 import { s3HostIdOf } from '../../api/s3-host-id.ts';
-import { type Clock, FairTurns, type Log, supports } from '../../base/index.ts';
+import { type Clock, FairTurns, type Log } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { INDEX_PROBE } from '../../cluster/index-methods.ts';
-import { type GatewayControlMethods, gatewayFeatureCheck } from '../../cluster/objects-methods.ts';
+import type { GatewayControlMethods } from '../../cluster/objects-methods.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { VERSION } from '../../daemon/version.ts';
 import { SingleSignOn } from '../../gateway/files/oidc/routes.ts';
@@ -67,7 +67,6 @@ export async function startGateway(
     blockStore,
     pageCache,
     index,
-    supports: gatewayFeatureCheck(send),
     threads: new DigestThreads(),
     names: generations,
     damage,
@@ -84,12 +83,10 @@ export async function startGateway(
     objects.accountRequestsPerSecond === null
       ? undefined
       : new AccountRateLimiter((budget) => send('takeRequests', { budget }), clock);
-  // After an upgrade, the parent may be a control process of 0.4.0, which lacks this key.
-  data.manifests.limitBytes = objects.documentMemoryBytes ?? data.manifests.limitBytes;
+  data.manifests.limitBytes = objects.documentMemoryBytes;
   const core = { authentication, credentialService, rateLimiter, scheduler, ask, index, data, virtual, clock };
   const disks = new DiskLayouts({ blockStore, core, files });
-  // `/info` only reports the features, and must work without a quorum.
-  const swift = new Swift(core, VERSION, async (feature) => supports(await send('level', {}), feature));
+  const swift = new Swift(core, VERSION);
   const readiness = new Readiness({
     nodeProblem: () => send('readiness', {}),
     lookUp: () => files(INDEX_PROBE.name, INDEX_PROBE.request),
@@ -126,11 +123,7 @@ function userCalls(send: Caller<GatewayControlMethods>) {
     user: (account: string, name: string) => send('user', { account, name }),
     hasUsers: (account: string, forTemporaryUrl = false) => send('hasUsers', { account, forTemporaryUrl }),
     tokenSecret: () => send('tokenSecret', {}),
-    // During an upgrade, the parent may be a control process of 0.5.0, which lacks the method.
-    changesSince: async (since: number | null) =>
-      supports(await send('level', {}), 'namedKeys')
-        ? send('userChanges', { since })
-        : { revision: -1, accounts: null },
+    changesSince: (since: number | null) => send('userChanges', { since }),
   };
   const credentialService: CredentialService = {
     change: (call) => send('changeCredentials', call),

@@ -241,7 +241,7 @@ export class Authentication {
     const found = await this.users.user(account, user);
     const key = found && this.validKey(found.user, keyName);
     if (found === null || key === null) return null;
-    const hasThatKey = keySign === null ? issuedAtMs >= key.createdAtMs : keySign === keySignOf(found, key, sessionId);
+    const hasThatKey = keySign === keySignOf(found, key, sessionId);
     const record = sessionId === undefined ? null : { key: key.name, id: sessionId, issuedAtMs };
     if (record !== null && isSignedOut(found.user, record)) return null;
     return hasThatKey ? { identity: identityFor(found.user, key), record, expiresAtMs } : null;

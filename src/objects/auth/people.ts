@@ -23,15 +23,14 @@ export type PersonResult =
   | { readonly account: string; readonly name: string; readonly linkId: string }
   | 'not-linked'
   | 'suspended'
-  | 'recovering'
-  | 'needs-upgrade';
+  | 'recovering';
 
 export interface HidingChange {
   readonly shareId: string;
   readonly isHidden: boolean;
 }
 
-/** The control process serves it, from feature level 7. */
+/** The control process serves it. */
 export interface PeopleService {
   labels(call: { by: Identity; names: readonly string[] }): Promise<Record<string, PersonLabel> | 'rate-limited'>;
   findAddress(call: { by: Identity; address: string }): Promise<FoundPerson | 'rate-limited'>;

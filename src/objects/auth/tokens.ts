@@ -13,11 +13,8 @@ export interface TokenClaims {
   /** Wall clock, ms. */
   readonly issuedAtMs: number;
   readonly expiresAtMs: number;
-  /**
-   * A fingerprint of the key's hash. Null in tokens of earlier versions. Their `issuedAtMs` is compared with the time
-   * of the last key change instead, although that comes from another host's clock.
-   */
-  readonly keySign: string | null;
+  /** A fingerprint of the key's hash. */
+  readonly keySign: string;
   /** Absent for the default key. */
   readonly keyName?: string | undefined;
   /** Present if a sign-out can end the token. */
@@ -43,11 +40,11 @@ export function readToken(secret: string, token: string, nowMs: number): TokenCl
     string,
     number,
     number,
-    (string | null)?,
+    string,
     (string | null)?,
     string?,
   ];
-  const [account, user, issuedAtMs, expiresAtMs, keySign = null, keyName, sessionId] = fields;
+  const [account, user, issuedAtMs, expiresAtMs, keySign, keyName, sessionId] = fields;
   return nowMs < expiresAtMs
     ? { account, user, issuedAtMs, expiresAtMs, keySign, keyName: keyName ?? undefined, sessionId }
     : null;

@@ -18,7 +18,7 @@ export interface BucketIdentity extends ContainerName {
 export interface NamedVersion extends Pick<VersionRow, 'name' | 'settings' | 'isLatest'> {
   /** If the name has no current object, this version becomes it, if necessary as a copy with a new number. */
   readonly undelete: boolean;
-  /** Sent from feature level 7. The version takes the place of unchanged copies from this cluster. */
+  /** The version takes the place of unchanged copies from this cluster. */
   readonly replacesCopyOf?: string;
 }
 
@@ -49,7 +49,7 @@ export type Placement =
 
 type InBucket<Request> = Request & { readonly bucket: BucketIdentity };
 
-/** Sent from feature level 5. All are idempotent, none removes a setting, and only older copies are replaced. */
+/** All are idempotent, none removes a setting, and only older copies are replaced. */
 export interface BackupCalls {
   /** Returns entries in their stored form. Keys and values are in base64. */
   scanEntries(request: { readonly from: string; readonly to: string }): Promise<{
@@ -78,7 +78,7 @@ export interface BackupCalls {
   restoreShare(
     request: InBucket<AccessFence & { readonly path: SharedPath }>,
   ): Promise<{ readonly hasLink: boolean } | null>;
-  /** Sent from feature level 7. Links each source to its target, unless one of them has changed. */
+  /** Links each source to its target, unless one of them has changed. */
   restoreMoves(request: InBucket<{ readonly moves: readonly RestoredMove[] }>): Promise<null>;
   /** Gives the versions under these keys, in base64, their expiry times back. */
   resumeExpiry(request: { readonly keys: readonly string[] }): Promise<null>;

@@ -1,7 +1,6 @@
 /**
  * Links the moves of a restored bucket again, so that its usage and the histories of its files are as they were. A
- * backup has no links, because version 0.6.0 must read it. The target of a move is the next version with the identity
- * and the content of its source.
+ * backup has no links. The target of a move is the next version with the identity and the content of its source.
  */
 import { batchesOf } from '../../base/index.ts';
 import type { IndexCaller } from '../calls.ts';

@@ -1,4 +1,4 @@
-/** The calls about bucket claims and stored configurations. They are sent from feature level 4. */
+/** The calls about bucket claims and stored configurations. */
 
 import type { Refused } from '../calls.ts';
 import type { ConfigurationKind, CopiedChange } from '../core/records.ts';

@@ -5,7 +5,7 @@ const MD5_HEADERS = ['x-object-meta-md5chksum', 'x-object-meta-s3cmd-attrs'];
 
 type Content = Pick<ObjectRecord, 'headers' | 'merkle' | 'size'>;
 
-/** `sync` of version 0.4.0 sends all metadata of the replaced object again, and rclone would reject the download. */
+/** A client may send all metadata of the replaced object again, and rclone would reject the download. */
 export function withoutStaleMd5s({ headers, merkle, size }: Content, replaced: Content | null): Content['headers'] {
   if (replaced?.merkle === undefined || (replaced.merkle === merkle && replaced.size === size)) return headers;
   return Object.fromEntries(

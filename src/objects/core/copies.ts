@@ -15,7 +15,7 @@ export interface MetadataChange {
   readonly deleteAt: number | null;
   /** The copy takes neither the headers nor the expiry of the source. */
   readonly isFresh: boolean;
-  /** Sent from feature level 4. The copy does not take the expiry time of the source. */
+  /** The copy does not take the expiry time of the source. */
   readonly dropsExpiry?: true;
   /** The attributes of a copy. It has the source's tags, unless these include a list. */
   readonly attributes?: ObjectAttributes;

@@ -2,33 +2,33 @@
  * The key layout of the object index. Keys sort bytewise, so a listing is one key range:
  *
  *     a ACCOUNT
- *     b BUCKET                                 the account that has claimed a bucket name; from feature level 4
+ *     b BUCKET                                 the account that has claimed a bucket name
  *     c ACCOUNT 0 CONTAINER
  *     o ACCOUNT 0 CONTAINER 0 NAME
  *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    an overwritten or deleted object, see `Tombstone`
  *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk layout of an object that has been cloned
- *     e ACCOUNT 0 CONTAINER 0 NAME 0 ID 0 NUMBER   a part of a multipart upload; from feature level 4
- *     f ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload that has ended; from feature level 4
- *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url; from feature level 4
- *     i ACCOUNT 0 CONTAINER 0 DIGESTS          an upload by hashmap, see `pending/records.ts`; from feature level 5
- *     j                                        the progress of the lifecycle walk; from feature level 4
- *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy; from feature level 4
- *     l LIST 0                                 a piece list, see `PieceLists`; from feature level 4
+ *     e ACCOUNT 0 CONTAINER 0 NAME 0 ID 0 NUMBER   a part of a multipart upload
+ *     f ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload that has ended
+ *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url
+ *     i ACCOUNT 0 CONTAINER 0 DIGESTS          an upload by hashmap, see `pending/records.ts`
+ *     j                                        the progress of the lifecycle walk
+ *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy
+ *     l LIST 0                                 a piece list, see `PieceLists`
  *     l LIST 0 END                             one of its pages, by the offset at which it ends, in 16 digits
- *     m ...                                    a page of a computed hashmap, see `hashmaps.ts`; from feature level 4
- *     n ACCOUNT 0 USER 0 SHA256                a posted block, see `PostedBlocks`; from feature level 4
- *     p ACCOUNT 0 CONTAINER 0 NAME             the share and link of a path, see `SharedPath`; from feature level 4
+ *     m ...                                    a page of a computed hashmap, see `hashmaps.ts`
+ *     n ACCOUNT 0 USER 0 SHA256                a posted block, see `PostedBlocks`
+ *     p ACCOUNT 0 CONTAINER 0 NAME             the share and link of a path, see `SharedPath`
  *     p ACCOUNT 0 CONTAINER 0                  the number of the container's shared paths
- *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
- *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
+ *     q                                        how long recent owners ran, see `IndexClock`
+ *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`
  *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
- *     t LIST                                   a piece list that no record names; from feature level 4
- *     u ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload, see `multipart/records.ts`; from feature level 4
- *     v ACCOUNT 0 CONTAINER 0 NAME 0 NUMBER    an old version, see `version-codec.ts`; from feature level 4
- *     w AUDIENCE 0 ACCOUNT 0 CONTAINER         how many shares name this audience; from feature level 4
+ *     t LIST                                   a piece list that no record names
+ *     u ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload, see `multipart/records.ts`
+ *     v ACCOUNT 0 CONTAINER 0 NAME 0 NUMBER    an old version, see `version-codec.ts`
+ *     w AUDIENCE 0 ACCOUNT 0 CONTAINER         how many shares name this audience
  *     w AUDIENCE 0 ACCOUNT 0                   the audience is a member of one of the account's groups
  *     x SECONDS 0 ACCOUNT 0 CONTAINER 0 NAME   the expiry time of an object, in 12 digits
- *     y TOKEN                                  the object of a public link; from feature level 4
+ *     y TOKEN                                  the object of a public link
  *
  * The blanks are not stored. 0 is a zero byte, which no name contains. All other letters are unused.
  */

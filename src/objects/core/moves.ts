@@ -1,4 +1,4 @@
-/** What versions record about moves and deletions, from feature level 7. `index/move-links.ts` has the rules. */
+/** What versions record about moves and deletions. `index/move-links.ts` has the rules. */
 
 /** A version in a known bucket. */
 export interface NamedNumber {

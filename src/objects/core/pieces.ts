@@ -1,5 +1,5 @@
 /**
- * From feature level 4, an object's content is a sequence of pieces. Each has its own block object, so objects can
+ * An object's content is a sequence of pieces. Each has its own block object, so objects can
  * share blocks, and zeros need none. ADR 16 has the rules that keep garbage collection correct.
  */
 

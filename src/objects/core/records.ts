@@ -20,7 +20,7 @@ interface Counts {
   readonly versions?: number;
   /** Without the uncharged versions. */
   readonly versionBytes?: number;
-  /** From feature level 7: those of `versions` that count towards no quota. See `index/move-links.ts`. */
+  /** Those of `versions` that count towards no quota. See `index/move-links.ts`. */
   readonly unchargedVersions?: number;
   /** The charges of unfinished multipart uploads. See `uploadCharge`. */
   readonly partBytes?: number;
@@ -40,13 +40,13 @@ export type AccessKind = 'link' | 'folderLink' | 'share' | 'group' | 'urlKey' | 
 export interface Revocations {
   /**
    * When access of each kind was last reduced. No older backup restores that kind. An account also has the times of
-   * its deleted buckets. From feature level 6.
+   * its deleted buckets.
    */
   readonly revokedAtMs?: Readonly<Partial<Record<AccessKind, number>>>;
 }
 
 export interface CopiedChange {
-  /** Sent from feature level 7. A restore repeats a change of its source, which leaves no time in this cluster. */
+  /** A restore repeats a change of its source, which leaves no time in this cluster. */
   readonly isCopied?: true;
 }
 
@@ -56,7 +56,7 @@ export interface AccountRecord extends Counts, Revocations {
   readonly quota?: Quota;
   /** The last version number that was issued. */
   readonly lastVersion?: number;
-  /** Multipart and pending uploads. This and the next two counts omit records from before feature level 5. */
+  /** Multipart and pending uploads. This and the next two counts omit old records, which say that they are not counted. */
   readonly openUploads?: number;
   /** The entries of the account's users for posted blocks that no object has taken yet. */
   readonly postedHashes?: number;
@@ -64,7 +64,7 @@ export interface AccountRecord extends Counts, Revocations {
   readonly hiddenSnapshots?: number;
   /** How often the account has lost its users together with its data. Absent for 0. */
   readonly tenancy?: number;
-  /** When `account reset` last ended the links and temporary URL keys. Each reset raises it. From feature level 6. */
+  /** When `account reset` last ended the links and temporary URL keys. Each reset raises it. */
   readonly accessResetAtMs?: number;
   readonly headers: Headers;
   /** Wall-clock time, like all timestamps of these records. */
@@ -82,7 +82,7 @@ export interface ContainerRecord extends Counts, Revocations {
   readonly uploads?: number;
   /** The container holds the claim of its name as a bucket. */
   readonly hasClaim?: true;
-  /** From feature level 5: how often restores have paused the lifecycle rules and expiry since they last resumed. */
+  /** How often restores have paused the lifecycle rules and expiry since they last resumed. */
   readonly deletionPauses?: number;
   /** The revision of each stored configuration. */
   readonly configurations?: Readonly<Partial<Record<ConfigurationKind, string>>>;
@@ -92,7 +92,7 @@ export interface ContainerRecord extends Counts, Revocations {
   readonly modifiedAtMs: number;
 }
 
-/** An object's data in the store. From feature level 4 it consists of pieces. */
+/** An object's data in the store. It consists of pieces, except in an object of version 0.3.0. */
 export interface ObjectBlocks extends PieceContent {
   readonly size: number;
   readonly blockBytes: number;
@@ -113,7 +113,7 @@ export interface StaticTotals {
   readonly etag: string;
 }
 
-/** See `core/versions.ts`. All are absent below feature level 4. */
+/** See `core/versions.ts`. All are absent in an object of version 0.3.0. */
 export interface VersionFields {
   readonly version?: number;
   /** Absent for the `null` version. */
@@ -122,7 +122,7 @@ export interface VersionFields {
   readonly isMarker?: true;
 }
 
-/** What a delete marker records for the trash, from feature level 6. */
+/** What a delete marker records for the trash. */
 export interface DeletionFields {
   /** The object has got another name in its account. */
   readonly isMoved?: true;
@@ -145,7 +145,7 @@ export interface ObjectRecord extends VersionFields, DeletionFields, HistoryFiel
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */
   readonly upload: string;
-  /** The object's identity, which outlasts overwrites and moves from feature level 4. Absent if it is `upload`. */
+  /** The object's identity, which outlasts overwrites and moves. Absent if it is `upload`. */
   readonly firstUpload?: string;
   /** The MD5 in hex, the tag of the snapshot, or another unique tag of content whose MD5 is unknown. */
   readonly etag: string;
@@ -155,7 +155,7 @@ export interface ObjectRecord extends VersionFields, DeletionFields, HistoryFiel
   readonly partCount?: number;
   /**
    * `ACCOUNT:USER` of the request that created the object, or that last set its dynamic manifest. Absent for a
-   * temporary URL, and below feature level 4. `writers.ts` has the suffix of a restricted key.
+   * temporary URL, and in an object of version 0.3.0. `writers.ts` has the suffix of a restricted key.
    */
   readonly writer?: string;
   /** Present if the object's own content is a static manifest. Counts and quotas use only the own size. */
@@ -165,11 +165,11 @@ export interface ObjectRecord extends VersionFields, DeletionFields, HistoryFiel
   readonly contentType: string;
   readonly headers: Headers;
   readonly modifiedAtMs: number;
-  /** From feature level 6, with versioning: the version's first time, if a change of metadata has renewed it. */
+  /** With versioning: the version's first time, if a change of metadata has renewed it. */
   readonly writtenAtMs?: number;
   /** The expiry time in Unix seconds, or null for none. */
   readonly deleteAt: number | null;
-  /** From feature level 5: the expiry time of a restored object, until an operator confirms the restore. */
+  /** The expiry time of a restored object, until an operator confirms the restore. */
   readonly pausedDeleteAt?: number;
 }
 
@@ -190,7 +190,7 @@ export interface Tenure {
 
 /**
  * The tombstone of an object that was overwritten or deleted, with the time of that change. It keeps the blocks for
- * downloads in flight. Below feature level 4 it also identifies a retried request.
+ * downloads in flight.
  */
 export interface Tombstone extends IndexTime, PieceContent {
   /** The object's snapshot, which is dropped with the tombstone. */

@@ -2,7 +2,6 @@
 import type { Identity } from './identity.ts';
 import type { ObjectRecord } from './records.ts';
 
-/** Restricted keys exist from feature level 6. */
 const RESTRICTED = 'restricted';
 
 export const writerName = ({ account, user, restriction }: Identity): string =>

@@ -18,7 +18,7 @@ const MAX_SUSPECTS = 16;
 export interface HealerOptions {
   readonly blockStore: Pick<BlockStore, 'immutableObject' | 'evict' | 'restoreBlock'>;
   readonly index: Pick<PieceCalls, 'findBlock'>;
-  /** Without it, damage is healed but not recorded, as below feature level 5. */
+  /** Without it, damage is healed but not recorded. */
   readonly damage?: DamageRecord;
   readonly log?: Log;
 }

@@ -14,8 +14,8 @@ export type DamageCommand = Extract<Command, { type: 'recordDamage' | 'keepDamag
 
 export class DamageRecord {
   private readonly propose: (command: DamageCommand) => Promise<unknown>;
-  /** False below feature level 5. Nothing is proposed then. */
-  private exists = false;
+  /** False until the first `replace`. Nothing is proposed then. */
+  private isLoaded = false;
   private readonly entries = new Map<string, DamageEntry>();
   /** The entries that are not healed, by their hash or failed digest. */
   private readonly byDigest = new Map<string | null, Set<DamageEntry>>();
@@ -27,7 +27,7 @@ export class DamageRecord {
 
   /** Whether all damage that was found is on record. */
   get isComplete(): boolean {
-    return this.exists && this.damagedCount < MAX_DAMAGE_ENTRIES;
+    return this.isLoaded && this.damagedCount < MAX_DAMAGE_ENTRIES;
   }
 
   get hasDamage(): boolean {
@@ -36,7 +36,7 @@ export class DamageRecord {
 
   /** `entries` is the result of `Registry.damageEntries`. */
   replace(entries: readonly DamageEntry[] | null): void {
-    this.exists = entries !== null;
+    this.isLoaded = entries !== null;
     for (const entry of this.entries.values()) this.update(entry, true);
     for (const entry of entries ?? []) this.update(entry, false);
   }
@@ -87,7 +87,7 @@ export class DamageRecord {
 
   async addSampled(report: DamageReport, samples: Samples): Promise<void> {
     const block = { ...reportOf(report), ...(samples.length > 0 && { samples }) };
-    if (this.exists) await this.propose({ type: 'recordDamage', blocks: [block] });
+    if (this.isLoaded) await this.propose({ type: 'recordDamage', blocks: [block] });
   }
 
   async keep(names: readonly ObjectName[]): Promise<void> {
@@ -99,7 +99,7 @@ export class DamageRecord {
   }
 
   private batches<Block>(blocks: readonly Block[]): Block[][] {
-    return this.exists ? commandBatches(blocks.slice(0, MAX_DAMAGE_ENTRIES)) : [];
+    return this.isLoaded ? commandBatches(blocks.slice(0, MAX_DAMAGE_ENTRIES)) : [];
   }
 }
 

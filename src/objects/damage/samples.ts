@@ -1,7 +1,7 @@
 /**
- * A guest's first write to a part of a unit copies the rest of it from a base, with any damage; below feature level 5,
- * the rest of a sub-block. Healing the base does not reach that copy, so the scrub looks for it by samples of the
- * damaged sectors.
+ * A guest's first write to a part of a unit copies the rest of it from a base, with any damage. In an old map entry,
+ * that is the rest of a sub-block. Healing the base does not reach that copy, so the scrub looks for it by samples of
+ * the damaged sectors.
  */
 import { hash } from 'node:crypto';
 import { isZero, SECTOR_BYTES } from '../../base/index.ts';

@@ -138,7 +138,7 @@ export class Hashmaps {
     this.pages = new HashmapPages(options);
   }
 
-  /** Yields the hash of each block in hex. Any of them may take minutes. Needs feature level 4. */
+  /** Yields the hash of each block in hex. Any of them may take minutes. */
   async *of(
     { account, container, name }: ObjectKey,
     object: StoredObject,

@@ -21,8 +21,8 @@ export interface MapPart {
 
 export interface PieceMapCalls {
   /**
-   * Adds a part to a map. Only the root of the last part is durable; see `DiskMap` for its lifetime. Sent from feature
-   * level 4. `uneven`: the pieces do not coincide with the blocks of the disk. `stale`: an object was replaced, or the
+   * Adds a part to a map. Only the root of the last part is durable; see `DiskMap` for its lifetime.
+   * `uneven`: the pieces do not coincide with the blocks of the disk. `stale`: an object was replaced, or the
    * owner no longer has the earlier parts.
    */
   mapPieces(part: MapPart): Promise<{ generation: Generation; root: PageRef | null } | 'uneven' | 'stale'>;

@@ -1,7 +1,7 @@
 /** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 
-import { type Clock, type FeatureCheck, type Generation, SpareReads } from '../../base/index.ts';
-import type { BlockStore, ObjectName } from '../../blocker/index.ts';
+import { type Clock, type Generation, SpareReads } from '../../base/index.ts';
+import type { BlockStore } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { Healer } from '../damage/healer.ts';
@@ -60,7 +60,6 @@ export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<v
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
   readonly index: HashmapCalls & PieceCalls & ScanCalls;
-  readonly supports: FeatureCheck;
   readonly threads?: DigestThreads;
   readonly names: GenerationSource;
   readonly clock: Clock;
@@ -73,7 +72,6 @@ export class ObjectData {
   readonly healer: Healer;
   readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
-  readonly supports: FeatureCheck;
   readonly isEncrypted: boolean;
   private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
@@ -82,7 +80,6 @@ export class ObjectData {
 
   constructor(options: ObjectDataOptions) {
     this.options = options;
-    this.supports = options.supports;
     this.isEncrypted = options.blockStore.cipher !== undefined;
     this.healer = new Healer(options);
     const spareReads = new SpareReads(options.clock, options.blockStore.kind === 'rados' ? SPARE_READS : 0);
@@ -97,22 +94,19 @@ export class ObjectData {
    * Stores a body and calls `commit` once all of it is durable. Fails without a commit if its size differs from
    * `length`, unless that is null. The upload memory is shared fairly between tenants.
    */
-  async write<Result extends object>(
+  write<Result extends object>(
     body: AsyncIterable<Uint8Array>,
     length: number | null,
     commit: (written: WrittenObject) => Promise<Result | Refused>,
     target: UploadTarget,
   ): Promise<Result | Refused> {
-    const hasPieces = await this.supports('deduplication');
-    return this.receive(body, length, target.tenant, async (storeAll, { upload, generation, first: index }, blocks) => {
-      const content = hasPieces
-        ? await this.storePieces(storeAll, target, { upload, generation })
-        : await this.storeRun(storeAll, { generation, index }, blocks);
+    return this.receive(body, length, target.tenant, async (storeAll, { upload, generation }, blocks) => {
+      const content = await this.storePieces(storeAll, target, { upload, generation });
       return commit({ upload, generation, ...content, etag: blocks.md5() });
     });
   }
 
-  /** Stores each block of a body by itself, and calls `commit` for one after the other. Needs feature level 4. */
+  /** Stores each block of a body by itself, and calls `commit` for one after the other. */
   writeBlocks(
     body: AsyncIterable<Uint8Array>,
     length: number | null,
@@ -136,11 +130,7 @@ export class ObjectData {
     body: AsyncIterable<Uint8Array>,
     length: number | null,
     tenant: string,
-    use: (
-      storeAll: StoreAll,
-      ids: CommitIds & Pick<BlockIdRange, 'first'>,
-      blocks: BodyBlocks,
-    ) => Promise<Result | Refused>,
+    use: (storeAll: StoreAll, ids: CommitIds, blocks: BodyBlocks) => Promise<Result | Refused>,
   ): Promise<Result | Refused> {
     const { memory } = this;
     const { uploads, kind } = this.options.blockStore;
@@ -180,20 +170,9 @@ export class ObjectData {
     return draft.finish();
   }
 
-  /** The format of version 0.3.0. */
-  private async storeRun(
-    storeAll: StoreAll,
-    { generation, index: first }: ObjectName,
-    body: BodyBlocks,
-  ): Promise<NewContent> {
-    const { blockStore } = this.options;
-    const count = await storeAll({ write: ({ index }, bytes) => blockStore.writeBlock(generation, index, bytes) });
-    return { size: body.size, blockBytes: BLOCK_BYTES, blocks: count === 0 ? [] : [{ generation, first, count }] };
-  }
-
   /**
    * Calls `commit` for new content of `account` whose blocks are all in the store already. The result is the refusal
-   * `stale-source` if the holder of a block has released it meanwhile. Needs feature level 4.
+   * `stale-source` if the holder of a block has released it meanwhile.
    */
   assemble<Result extends object>(
     account: string,

@@ -30,12 +30,12 @@ interface ContentPage {
 export interface ScanCalls {
   /**
    * Returns up to `limit` records from a position on; the first position is empty. `next` is null after the last
-   * record. Sent from feature level 4.
+   * record.
    */
   scanContents(request: {
     readonly from: string;
     readonly limit: number;
-    /** Lists damage in `unreadable`, instead of failing. An owner before 0.6.0 ignores it. */
+    /** Lists damage in `unreadable`, instead of failing. */
     readonly skipsDamage?: boolean;
   }): Promise<ContentPage>;
 }

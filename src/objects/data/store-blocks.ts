@@ -7,7 +7,7 @@ export interface BlockSink<Written> {
   /** Calls may overlap. The bytes are reused once the call has settled. */
   write(block: ObjectName, bytes: Uint8Array): Promise<Written>;
   /** Called for one block after the other, and for none after a failure. */
-  record?(written: Written): Promise<void>;
+  record(written: Written): Promise<void>;
 }
 
 /** Returns the number of blocks. Even after a failure it waits for all writes, because they use the body's buffers. */
@@ -30,7 +30,7 @@ export async function storeBlocks<Written>(
       released = Promise.allSettled([released, writing]).then(() => body.written());
       const stored = settleAll([...storing, released]).then(async () => {
         const written = await writing;
-        await sink.record?.(written);
+        await sink.record(written);
       });
       // The error is thrown when a later block has arrived.
       stored.catch(() => undefined);

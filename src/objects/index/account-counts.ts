@@ -1,6 +1,6 @@
 /**
- * The counts that have a limit for each account. A record states whether it has been counted, so the removal of a
- * record from before feature level 5 leaves the count exact.
+ * The counts that have a limit for each account. A record states whether it has been counted, so the removal of an
+ * old, uncounted record leaves the count exact.
  */
 import { accountEntry, accountOf } from '../codec.ts';
 import { accountKey } from '../core/keys.ts';

@@ -38,7 +38,7 @@ export function changeAccount(
   indexGroups(step, clock, account, before.headers, after.headers);
   if (step.get(accountKey(account)) === null || hasGrown(before.headers, after.headers)) step.grow();
   const revoked = revokes ? revokedByHeaders(before.headers, after.headers) : [];
-  step.put(accountEntry(accountKey(account), withRevocations(step, clock, after, revoked)));
+  step.put(accountEntry(accountKey(account), withRevocations(clock, after, revoked)));
   return null;
 }
 
@@ -85,7 +85,7 @@ export function changeContainer(
   const wantsClaim =
     isBucket || headers['x-container-read'] || headers['x-container-write'] || headers[CANNED_ACL_HEADER];
   const revoked = isCopied ? [] : revokedByHeaders(before?.headers ?? {}, after.headers);
-  const record = withRevocations(step, clock, after, revoked);
+  const record = withRevocations(clock, after, revoked);
   step.put(containerEntry(key, wantsClaim ? claimName(step, place, record) : record));
   if (isNew) countContainer(step, clock, account, 1);
   if (isNew && isVersioning === undefined) inheritRetention(step, place);

@@ -46,7 +46,7 @@ export class IndexClock {
 
   /**
    * Stores that this owner has run until `atMs`, and drops the tenures that `before` does not need for ages up to
-   * `longestAgeMs`. Needs feature level 4.
+   * `longestAgeMs`.
    */
   async record(atMs: number, longestAgeMs: number): Promise<void> {
     const oldest = await this.before(longestAgeMs, atMs);

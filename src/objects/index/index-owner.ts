@@ -21,7 +21,6 @@ export type IndexContext = Pick<
   | 'blockStore'
   | 'pageCache'
   | 'lease'
-  | 'level'
   | 'bootId'
   | 'clock'
   | 'log'
@@ -276,7 +275,7 @@ export class IndexOwner {
     });
     const index = new OwnedIndex({ ...context, log: this.log }, table, acquired, () => this.reopen(owned));
     const owned: Ownership = Object.assign(index, { lease, isLost: false });
-    // Tools find the owner by this message, also in the logs of earlier versions.
+    // Tools find the owner by this message.
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
     this.present = owned;
     this.openError = null;

@@ -20,7 +20,6 @@ interface LockTotals {
   readonly untilMs: number;
 }
 
-/** Sent from feature level 4. */
 export interface LockCalls {
   /** Counts the locked versions in one page of a container. `next` is the `from` of the next page, or null. */
   surveyLocks(request: {

@@ -1,18 +1,3 @@
-/**
- * Makes a move within a bucket free of quota, although its source stays as an old version. See ADR 65.
- *
- * A move stores its *target* as a new version, and leaves its *source* below a delete marker. Both have the same
- * content. They are *linked* while the source's `movedTo` and the target's `movedFrom` name each other. Further moves
- * extend the *chain*, whose last version has no `movedTo`. An *uncharged* record does not count towards a quota.
- *
- * Invariant: an uncharged version is an old version, and is linked to a target. An uncharged marker is named by such a
- * version. So each chain pays for its content at least once, and for a part of its records.
- *
- * Links concern only the charge and the history. Each version holds its own content, so GC does not depend on them. A
- * `movedFrom` can outlive its link, and still tells where the earlier versions are. A source that becomes current again
- * ends its link, and records the target as its *twin*, so that the trash keeps the history that both files share.
- */
-import { supports } from '../../base/index.ts';
 import { accountOf, containerOf } from '../codec.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey } from '../core/keys.ts';
 import { type HistoryFields, isSameVersion, type NamedNumber, withoutTarget, withoutTwin } from '../core/moves.ts';
@@ -30,7 +15,7 @@ export const MAX_FREE_MOVES = 250;
 export function linkMove(step: Step, from: ObjectKey, version: number, marker: number, to: NamedNumber): void {
   const old = new OldVersions(step, from);
   // While versioning is suspended, the marker replaces a `null` version.
-  const source = supports(step.level, 'renames') ? old.get(version) : null;
+  const source = old.get(version);
   if (source === null) return;
   const freeMoves = (source.freeMoves ?? 0) + 1;
   const charge = freeMoves <= MAX_FREE_MOVES && ({ isUncharged: true } as const);

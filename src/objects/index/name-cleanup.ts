@@ -29,7 +29,7 @@ export type Cleanup = { [Name in CleanupName]: { readonly name: Name; readonly r
 export interface NameCleanupCalls {
   /**
    * Makes a call only while its account, or the user that it names, is vacant. Returns null otherwise. `changeAccount`
-   * and `changeContainer` must only remove headers, or change the quota. Idempotent. Sent from feature level 7.
+   * and `changeContainer` must only remove headers, or change the quota. Idempotent.
    */
   whileVacant(request: Cleanup): Promise<{ readonly result: unknown } | null>;
 }

@@ -8,11 +8,11 @@ import { metadataOfCopy } from '../core/copies.ts';
 import { headersProblem, mergeHeaders } from '../core/headers.ts';
 import { listKey, type ObjectKey, objectKey } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
-import { hasPieces, lengthOf } from '../core/pieces.ts';
+import { lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
 import { numberOf } from '../core/versions.ts';
 import { lifecycleSubject } from '../lifecycle/rules.ts';
-import { objectOf, snapshotTag, tombstoneOf } from '../object-codec.ts';
+import { objectOf, snapshotTag } from '../object-codec.ts';
 import { keyOfTag } from '../pending/records.ts';
 import { claimBucket } from './buckets/bucket-steps.ts';
 import { unexpired } from './expiry.ts';
@@ -27,7 +27,6 @@ import { committed, refusal } from './results.ts';
 import { hasContent, keepAccess, sharingKeysOf } from './sharing/object-moves.ts';
 import { changeSharing, isWritableByShare } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
-import { mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
 
 type NewRecord = Omit<ObjectRecord, 'upload' | 'modifiedAtMs' | 'writer'>;
 
@@ -37,7 +36,6 @@ type CommitRequest = Commit & Pick<Request<'commit'>, 'pending'>;
 interface CommitStep {
   readonly step: Step;
   readonly request: CommitRequest;
-  readonly attempt: Attempt | null;
   readonly key: ObjectKey;
   /** The target's name and container before the step. */
   readonly state: ObjectState;
@@ -170,13 +168,13 @@ export class ObjectCommits {
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => NewRecord | Refused,
   ): Promise<Refused | Committed> {
-    const { account, container, name, upload, moved, completes } = request;
+    const { account, container, name, moved, completes } = request;
     const key = { account, container, name };
-    const allKeys = [...keys, ...(moved ? objectKeys(moved) : []), ...tombstoneKeys(key, upload, attempt)];
+    const allKeys = [...keys, ...(moved ? objectKeys(moved) : [])];
     if (completes) allKeys.push(...uploadKeys({ ...key, ...completes }));
     const run = (isOccupied: boolean, stepKeys: readonly Uint8Array[]) =>
       this.service.onObject(key, attempt, stepKeys, (step, state): Refused | Committed => {
-        const commit = { step, request, attempt, key, state, isOccupied };
+        const commit = { step, request, key, state, isOccupied };
         const outcome = this.findEarlierOutcome(commit) ?? this.checkTarget(commit) ?? this.checkMoveSource(commit);
         if (outcome !== null) return outcome;
         const record = recordOf(step);
@@ -189,19 +187,18 @@ export class ObjectCommits {
   }
 
   /** Returns the result of an earlier attempt, or the refusal of a multipart upload that has changed or ended. */
-  private findEarlierOutcome({ step, request, attempt, key, state }: CommitStep): Refused | Committed | null {
+  private findEarlierOutcome({ step, request, key, state }: CommitStep): Refused | Committed | null {
     const { upload, completes } = request;
-    // A retry without an id: only this request can have stored its upload.
-    const done = state.before?.upload === upload ? state.before : tombstoneOf(retryProof(step, key, upload, attempt));
-    if (done !== null) return committed(done);
+    // An upload must never replace itself: the tombstone would release the content.
+    if (state.before?.upload === upload) return committed(state.before);
     return completes ? this.service.multipart.checkCompletion(step, { ...key, ...completes }) : null;
   }
 
   /** Checks that the request may still write this name, and that its conditions hold. */
-  private checkTarget({ step, request, attempt, key, state }: CommitStep): Refused | null {
+  private checkTarget({ step, request, key, state }: CommitStep): Refused | null {
     const { generation, conditions, inPlace, writer, needsShare, policyRevision } = request;
     const { container, object } = state;
-    if (!step.isOpen(generation) || mayRepeat(this.service.options, attempt, state)) return refusal('closed');
+    if (!step.isOpen(generation)) return refusal('closed');
     if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
     if (container === null) return refusal('no-container');
     if (container.configurations?.policy !== policyRevision) return refusal('policy-changed');
@@ -222,11 +219,10 @@ export class ObjectCommits {
   }
 
   /** Adds the identity, the time and the writer, and what the record takes from the object that it replaces. */
-  private completeRecord({ step, request, attempt, state: { object } }: CommitStep, record: NewRecord): ObjectRecord {
+  private completeRecord({ step, request, state: { object } }: CommitStep, record: NewRecord): ObjectRecord {
     const { upload, inPlace, moved, writer, keepsTags } = request;
     const source = moved && readObject(step, moved, this.service.clock).object;
-    // Only requests of feature level 4 have an id or pieces.
-    const predecessor = source ?? (attempt !== null || hasPieces(record) ? object : null);
+    const predecessor = source ?? object;
     const described = { ...record, ...(inPlace && metadataOfCopy(inPlace, object!)) };
     // A carried link reads segments with the rights of the writer, which must not become those of the mover.
     const author = moved?.access?.rights && isManifest(source!) ? source!.writer : writer;

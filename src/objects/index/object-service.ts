@@ -3,7 +3,7 @@
  * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
 
-import { assert, type Clock, supports } from '../../base/index.ts';
+import { assert, type Clock } from '../../base/index.ts';
 import { toText } from '../../mapper/index.ts';
 import type { ObjectCalls, PackedList } from '../calls.ts';
 import {
@@ -71,7 +71,6 @@ import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { deletedRuns, purgeRuns } from './trash/deletions.ts';
 import { purgeableVersions, restorableVersions } from './trash/scans.ts';
 import { changeRetention, purgeVersions, undelete } from './trash/steps.ts';
-import { matchingTombstone, mayRepeat, retryProof, tombstoneKeys } from './unidentified-retries.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
 import { listVersions } from './version-listing.ts';
 import { removeVersion } from './version-removal.ts';
@@ -83,8 +82,6 @@ import { removeVersion } from './version-removal.ts';
 const RECORD_EVERY_MS = KEPT_OPEN_MS;
 
 export interface ObjectServiceOptions extends StepOptions, MaintenanceOptions {
-  /** Set where every request of feature level 4 has an id. See `mayRepeat`. */
-  readonly expectsIds?: true;
   readonly snapshots: KeptSnapshots;
 }
 
@@ -293,14 +290,11 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeObject(
-    { upload, headers, contentType, deleteAt, conditions, isMerge, writer, ...key }: Request<'changeObject'>,
+    { account, container, name, headers, contentType, deleteAt, conditions, isMerge, writer }: Request<'changeObject'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
-    return this.onObject<Refused | Committed>(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
+    return this.onObject<Refused | Committed>({ account, container, name }, attempt, [], (step, state) => {
       const { object } = state;
-      const tombstone = matchingTombstone(retryProof(step, key, upload, attempt), conditions);
-      if (tombstone !== null) return committed(tombstone);
-      if (mayRepeat(this.options, attempt, state)) return refusal('closed');
       if (object === null) return refusal('no-object');
       if (evaluateConditions(conditions, object) !== 'met') return refusal('unmet');
       // The metadata is part of the version, and a manifest header would even replace its content.
@@ -313,7 +307,7 @@ export class ObjectService implements ObjectCalls {
       const { writer: previous, pausedDeleteAt, ...kept } = object;
       const current = changesSegments(object.headers, changed.headers) ? writer : previous;
       const paused = isMerge && deleteAt === null && pausedDeleteAt !== undefined && { pausedDeleteAt };
-      const keepsTime = state.container?.versioning !== undefined && supports(step.level, 'objectTrash');
+      const keepsTime = state.container?.versioning !== undefined;
       const after = {
         ...(keepsTime && { writtenAtMs: object.modifiedAtMs }),
         ...kept,
@@ -328,13 +322,11 @@ export class ObjectService implements ObjectCalls {
   }
 
   remove(
-    { upload, conditions, deletion, ...key }: Request<'remove'>,
+    { account, container, name, conditions, deletion }: Request<'remove'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Removed | null> {
-    return this.onObject(key, attempt, tombstoneKeys(key, upload, attempt), (step, state) => {
-      const isDone = matchingTombstone(retryProof(step, key, upload, attempt), conditions) !== null;
-      if (isDone) return null;
-      if (mayRepeat(this.options, attempt, state)) return refusal('closed');
+    const key = { account, container, name };
+    return this.onObject(key, attempt, [], (step, state) => {
       const wasAbsent = state.object === null;
       if (wasAbsent && (state.container?.versioning !== 'enabled' || isFull(step, key))) return refusal('no-object');
       if (evaluateConditions(conditions, state.object) !== 'met') return refusal(wasAbsent ? 'no-object' : 'unmet');
@@ -392,7 +384,7 @@ export class ObjectService implements ObjectCalls {
 
   /**
    * Records the time until `atMs` for later owners, and removes expired receipts. An index in which nothing ages stays
-   * unchanged. Needs feature level 4, and generations that were unneeded at `atMs` must have been closed.
+   * unchanged. Generations that were unneeded at `atMs` must have been closed.
    */
   async recordTime(atMs: number): Promise<void> {
     if (atMs - this.recordedMs < RECORD_EVERY_MS) return;

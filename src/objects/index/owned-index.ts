@@ -1,6 +1,6 @@
 /** The open object index during one ownership: the calls that it serves, and its periodic maintenance. */
 
-import { type Epoch, nextTurn, supports, type Timer } from '../../base/index.ts';
+import { type Epoch, nextTurn, type Timer } from '../../base/index.ts';
 import type { OpenTable } from '../../mapper/index.ts';
 import type { CommandValues } from '../../registry/index.ts';
 import { type IndexCaller, type IndexCalls, type ObjectCalls, objectCalls } from '../calls.ts';
@@ -71,9 +71,7 @@ export class OwnedIndex {
     const service = new ObjectService({
       table: space.table,
       admit: space.admit,
-      level: context.level,
       limits: context.limits,
-      expectsIds: true,
       log,
       clock,
       epoch,
@@ -155,7 +153,7 @@ export class OwnedIndex {
       if (table.hasChanges) await this.run('checkpoint', () => table.checkpoint());
       await this.run('hashmaps', () => this.removeOrphanedHashmaps());
     }
-    if (this.isStopped || !supports(context.level(), 'receipts')) return;
+    if (this.isStopped) return;
     const timed = hasClosed ? this.run('index-clock', () => service.recordTime(startedMs)) : Promise.resolve();
     const ended = timed.then(() => this.run('lifecycle', () => this.lifecycle.run(() => this.isStopped)));
     // A release must not mark the index clean before these changes are durable.
@@ -165,8 +163,8 @@ export class OwnedIndex {
   }
 
   private async removeOrphanedHashmaps(): Promise<void> {
-    const { records, level } = this.context;
-    if (records !== undefined && supports(level(), 'hashmaps')) await this.service.hashmaps.removeOrphans(records);
+    const { records } = this.context;
+    if (records !== undefined) await this.service.hashmaps.removeOrphans(records);
   }
 
   private async releaseTombstones(): Promise<null> {

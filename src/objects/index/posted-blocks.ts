@@ -82,13 +82,13 @@ export interface UsableBlocks {
 
 interface UploadPage {
   readonly uploader: Uploader;
-  /** A tag that is the same for all requests that upload to one name. */
+  /** A tag that is the same for all requests that upload to one name. Only old entries store it. */
   readonly upload: string;
-  /** Sent from feature level 5. The tag of the pending upload, which takes the place of `upload`. */
+  /** The tag of the pending upload. Absent if that was not admitted. */
   readonly pending?: string | undefined;
 }
 
-/** Sent from feature level 4. A request has at most `PAGE_PIECES` hashes. All are idempotent. */
+/** A request has at most `PAGE_PIECES` hashes. All are idempotent. */
 export interface PostedCalls extends PendingUploadCalls {
   /** `piece` has a block and a hash. */
   postBlock(request: {
@@ -107,7 +107,10 @@ export interface PostedCalls extends PendingUploadCalls {
   }): Promise<UsableBlocks[]>;
   /** Keeps the blocks for an upload that lacks others, and returns the hashes for which the uploader has no block. */
   reserveBlocks(
-    request: UploadPage & { readonly blocks: readonly { readonly sha256: string; readonly found: HeldBlock | null }[] },
+    request: UploadPage & {
+      readonly pending: string;
+      readonly blocks: readonly { readonly sha256: string; readonly found: HeldBlock | null }[];
+    },
   ): Promise<Refused | string[]>;
   /** Follows the commit or the refusal of an upload. If it is lost, the entries expire. */
   takeBlocks(request: UploadPage & { readonly hashes: readonly string[]; readonly isRefused?: boolean }): Promise<null>;
@@ -171,7 +174,7 @@ export class PostedBlocks {
         charge = chooseCharge(step, before, piece.length);
         if ('refused' in charge || charge.payer === undefined) return 'ended';
       }
-      // An upload of feature level 4 has no record, and pays with the user's account.
+      // A stored tag without a record stands for an upload that pays with the user's account.
       const isRequested = !charge.isCounted || !before.uploads.every(hasRecord) || before.block !== null;
       if (mustBeRequested && !isRequested) return refusal('unrequested-block');
       step.grow(piece.length);
@@ -231,10 +234,9 @@ export class PostedBlocks {
 
   reserve({ uploader, upload, pending, blocks }: Request<'reserveBlocks'>): Promise<Refused | string[]> {
     assert(blocks.length <= PAGE_PIECES, 'a page of hashes is within its limit');
-    const tag = pending ?? upload;
     const entryKeys = blocks.map(({ sha256 }) => postedKey(uploader, sha256));
     const holders = [...new Set(blocks.flatMap(({ found }) => found?.holder ?? []))].map(keyOfHolder);
-    const keys = [accountKey(uploader.account), ...entryKeys, ...holders, ...keysOfTags([tag])];
+    const keys = [accountKey(uploader.account), ...entryKeys, ...holders, ...keysOfTags([pending])];
     return this.steps.run<Refused | string[]>(null, keys, (step) => {
       step.need(payerKeys(entryKeys.map((key) => step.get(key))));
       step.grow();
@@ -246,7 +248,7 @@ export class PostedBlocks {
           block: before.block ?? held,
           // Otherwise repeated requests could keep the data of deleted objects outside the quota.
           ...(before.block !== null && (held === null || hasPayer(before)) && adoptCharge(step, before, pending)),
-          uploads: [...otherUploads(before, upload, pending), tag].slice(-MAX_UPLOADS),
+          uploads: [...otherUploads(before, upload, pending), pending].slice(-MAX_UPLOADS),
           expiresAtMs: this.clock.wallMs() + POSTED_MS,
         }));
         if (!after?.block) missing.push(sha256);
@@ -374,7 +376,7 @@ export class PostedBlocks {
   private change(step: Step, key: Uint8Array, update: (before: PostedRecord) => PostedRecord | null) {
     const before = postedOf(step.get(key));
     const after = update(before ?? NO_RECORD);
-    const isLimited = step.countsRecords && after !== null && (after.isCounted || after.uploads.length > 0);
+    const isLimited = after !== null && (after.isCounted || after.uploads.length > 0);
     if (after !== null) step.put(postedEntry(key, { ...after, isLimited }));
     else if (before !== null) step.remove(key);
     if (before?.payer !== after?.payer || before?.bytes !== after?.bytes) {

@@ -1,6 +1,5 @@
 /** Quotas are judged on the net change of a whole step, which makes them exact under any concurrency. */
 
-import { supports } from '../../base/index.ts';
 import { accountOf, containerOf } from '../codec.ts';
 import { accountKey, containerKey, type ObjectKey } from '../core/keys.ts';
 import { containerQuota, exceedsQuota, MAX_ACCOUNT_BYTES, usageOf } from '../core/quotas.ts';
@@ -31,7 +30,7 @@ export function isFull(step: Step, { account, container }: Omit<ObjectKey, 'name
 }
 
 function enforce(step: Step, key: Uint8Array, decode: typeof accountOf | typeof containerOf, quota: Quota): void {
-  if ((quota.bytes ?? quota.objects) === undefined || !supports(step.level, 'quotas')) return;
+  if ((quota.bytes ?? quota.objects) === undefined) return;
   step.refuseAtEnd('over-quota', () => {
     const record = decode(step.get(key));
     const { bytes, objects } = usageOf(record);

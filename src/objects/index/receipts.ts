@@ -33,7 +33,7 @@ export class Receipts {
     return id < (this.horizon ?? (await this.advance(this.clock.beganMs)));
   }
 
-  /** `Table.change`, at most once for all attempts with one id. Without an attempt, no receipt is read or stored. */
+  /** `Table.change`, at most once for all attempts with one id. The owner's own steps have no attempt and no receipt. */
   change<Result>(
     attempt: Attempt | null,
     keys: readonly Uint8Array[],

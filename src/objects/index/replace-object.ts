@@ -1,7 +1,7 @@
 /** The one place where an object's record changes, together with all records that depend on it. */
 
-import { assert, type Clock, supports } from '../../base/index.ts';
-import { accountEntry, accountOf, bareEntry, containerEntry, containerOf, snapshotReferenceEntry } from '../codec.ts';
+import { assert, type Clock } from '../../base/index.ts';
+import { accountEntry, accountOf, containerEntry, containerOf, snapshotReferenceEntry } from '../codec.ts';
 import { updateCounts } from '../core/changes.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, snapshotKey } from '../core/keys.ts';
 import { isLocked } from '../core/locks.ts';
@@ -103,8 +103,8 @@ export function replaceObject(
 
 /** Each object has its own hidden snapshot, which counts until the object's tombstone is purged. */
 function referToSnapshot(step: Step, account: string, key: Uint8Array): void {
-  step.put(step.countsRecords ? snapshotReferenceEntry(key, account) : bareEntry(key));
-  addToCount(step, account, 'hiddenSnapshots', Number(step.countsRecords));
+  step.put(snapshotReferenceEntry(key, account));
+  addToCount(step, account, 'hiddenSnapshots', 1);
   enforceLimit(step, account, 'hiddenSnapshots');
 }
 
@@ -119,7 +119,7 @@ function keepVersions(
   const old = new OldVersions(step, key);
   const deletion = stored === null && {
     ...deletionFields(step, state, old.get(old.history.marker), cause === 'move'),
-    ...(typeof cause === 'object' && supports(step.level, 'renames') && { deletion: deletionOf(cause, key.name) }),
+    ...(typeof cause === 'object' && { deletion: deletionOf(cause, key.name) }),
   };
   const isEnabled = container?.versioning === 'enabled';
   if (before !== null && isKept(before, container)) old.add(before);
@@ -143,7 +143,6 @@ function keepVersions(
 /** Gives a new record its version. A copy arrives with the version and the links of its source. */
 function numbered(clock: Clock, step: Step, { key, container }: ObjectState, record: ObjectRecord): ObjectRecord {
   const { version: _version, isVersioned: _isVersioned, writtenAtMs: _writtenAtMs, ...rest } = withoutHistory(record);
-  if (!supports(step.level, 'versioning') && container?.versioning === undefined) return rest;
   const account = readAccount(step, key.account, clock);
   const version = nextNumber(account.lastVersion, step.epoch);
   step.put(accountEntry(accountKey(key.account), { ...account, lastVersion: version }));

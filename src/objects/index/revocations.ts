@@ -2,7 +2,7 @@
  * Records when each kind of access was last revoked. A restore could not otherwise distinguish a revocation from the
  * loss that it is meant to undo.
  */
-import { type Clock, supports } from '../../base/index.ts';
+import type { Clock } from '../../base/index.ts';
 import { containerEntry, containerOf } from '../codec.ts';
 import { containerKey } from '../core/keys.ts';
 import type { AccessKind, Revocations } from '../core/records.ts';
@@ -11,12 +11,11 @@ import type { ContainerName } from '../sharing/records.ts';
 import type { Step } from './step.ts';
 
 export function withRevocations<Stored extends Revocations>(
-  step: Step,
   clock: Clock,
   record: Stored,
   kinds: readonly AccessKind[],
 ): Stored {
-  if (kinds.length === 0 || !supports(step.level, 'accessReset')) return record;
+  if (kinds.length === 0) return record;
   const revokedAtMs = { ...record.revokedAtMs };
   for (const kind of kinds) revokedAtMs[kind] = Math.max(clock.wallMs(), revokedAtMs[kind] ?? 0);
   return { ...record, revokedAtMs };
@@ -26,7 +25,7 @@ export function withRevocations<Stored extends Revocations>(
 export function noteRevocation(step: Step, clock: Clock, place: ContainerName, kind: AccessKind): void {
   const key = containerKey(place.account, place.container);
   const before = containerOf(step.get(key));
-  const after = before && withRevocations(step, clock, before, [kind]);
+  const after = before && withRevocations(clock, before, [kind]);
   if (after !== null && after !== before) step.put(containerEntry(key, after));
 }
 

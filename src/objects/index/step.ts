@@ -4,7 +4,7 @@
  * GC relies on one rule, which is asserted here: an entry may refer to a block only if the block's generation is open,
  * or if an entry that this very step has read refers to it. A block that has become unreachable thus stays unreachable.
  */
-import { assert, type Generation, supports } from '../../base/index.ts';
+import { assert, type Generation } from '../../base/index.ts';
 import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
 import { AccountOverload } from '../account-overload.ts';
 import type { Attempt, Refusal } from '../calls.ts';
@@ -22,8 +22,6 @@ export interface StepOptions {
   readonly admit?: (dataBytes: number) => void;
   /** The epoch of this ownership. */
   readonly epoch: number;
-  /** The feature level that this node has applied. */
-  readonly level: () => number;
   readonly limits?: AccountLimits | undefined;
 }
 
@@ -57,11 +55,8 @@ export class Step {
   takenPostedBytes = 0;
   /** The charge of the pending upload that this step has completed. */
   releasedBytes = 0;
-  /** Whether new records enter the counts of `account-counts.ts`. */
-  readonly countsRecords: boolean;
   readonly limits: AccountLimits;
   readonly isOpen: StepOptions['isOpen'];
-  readonly level: number;
   readonly epoch: number;
   private readonly admit: StepOptions['admit'];
   private readonly read = new Map<ByteString, TableEntry | null>();
@@ -72,15 +67,13 @@ export class Step {
   private newDataBytes: number | null = null;
 
   constructor(
-    { isOpen, admit, level, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
+    { isOpen, admit, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
     keys: readonly Uint8Array[],
     found: readonly (TableEntry | null)[],
     samples?: Samples,
   ) {
     this.samples = samples;
     this.isOpen = isOpen;
-    this.level = level();
-    this.countsRecords = supports(this.level, 'accountLimits');
     this.limits = limits;
     this.epoch = epoch;
     this.admit = admit;

@@ -14,7 +14,7 @@ import {
 } from '../core/keys.ts';
 import { hasPieces } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
-import { isMd5, tombstoneEntry, tombstoneOf } from '../object-codec.ts';
+import { tombstoneEntry, tombstoneOf } from '../object-codec.ts';
 import { addToCount } from './account-counts.ts';
 import { type IndexClock, isAfter } from './index-clock.ts';
 import type { MaintenanceTask } from './maintenance.ts';
@@ -70,13 +70,13 @@ export class Tombstones {
     const { entries, next } = await this.task.scan({ from: this.cursor, to: prefixEnd(TOMBSTONES), limit });
     const newestExpired = await this.indexClock.before(TOMBSTONE_MS, atMs);
     const isExpired = (entry: TableEntry) => !isAfter(tombstoneOf(entry)!, newestExpired);
-    await this.task.batch(entries, (some) => this.purge(some.filter(isExpired), false));
+    await this.task.batch(entries, (some) => this.purge(some.filter(isExpired)));
     this.cursor = next ?? TOMBSTONES;
     if (next === null) this.nextScanMs = clock.nowMs() + SCAN_EVERY_MS;
     return next !== null;
   }
 
-  /** Releases the data of all tombstones from before `atMs`. The records stay, because they identify retries. */
+  /** Purges all tombstones from before `atMs` that have data. */
   async releaseData(atMs: number): Promise<void> {
     const { epoch } = this.options;
     const isDue = (entry: TableEntry) => {
@@ -85,11 +85,11 @@ export class Tombstones {
       return hasData && isAfter({ epoch, atMs }, tombstone);
     };
     for await (const entries of entryPages(this.task, TOMBSTONES))
-      await this.task.batch(entries, (some) => this.purge(some.filter(isDue), true));
+      await this.task.batch(entries, (some) => this.purge(some.filter(isDue)));
   }
 
-  /** Releases the content of the tombstones, and removes their disk layouts and snapshots. */
-  private async purge(entries: readonly TableEntry[], keepsRecords: boolean) {
+  /** Releases the content of the tombstones, and removes them with their disk layouts and snapshots. */
+  private async purge(entries: readonly TableEntry[]) {
     if (entries.length === 0) return;
     const purged = entries.map((entry) => ({
       key: entry.key,
@@ -112,11 +112,7 @@ export class Tombstones {
         const tombstone = tombstoneOf(step.get(key));
         if (tombstone === null) continue;
         this.lists.release(step, place.account, tombstone);
-        const { epoch, atMs, etag, modifiedAtMs } = tombstone;
-        // The tag of a snapshot cannot be stored without the snapshot below feature level 4.
-        const remainder = { epoch, atMs, modifiedAtMs, snapshot: null, etag: isMd5(etag) ? etag : '' };
-        if (keepsRecords) step.put(tombstoneEntry(key, remainder, []));
-        else step.remove(key);
+        step.remove(key);
       }
       for (const key of dependents) if (step.get(key) !== null) step.remove(key);
     });

@@ -1,4 +1,4 @@
-/** The calls for multipart uploads. All are sent from feature level 4. */
+/** The calls for multipart uploads. */
 import type { Commit, NewContent, Refused } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';

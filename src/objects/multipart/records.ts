@@ -41,8 +41,8 @@ export interface UploadRecord {
   /** Increases whenever a part is replaced. */
   readonly revision: number;
   /**
-   * The size of the records of the upload and its parts. Absent for an upload from before feature level 5, which is not
-   * one of the account's `openUploads`.
+   * The size of the records of the upload and its parts. Absent in an old record, whose upload is not one of
+   * the account's `openUploads`.
    */
   readonly metadataBytes?: number;
 }

@@ -13,7 +13,7 @@ import { ObjectError } from './types.ts';
 export async function accessFence(context: RequestContext): Promise<AccessFence> {
   const { core, principal } = context;
   const { identity } = principal;
-  if (identity === null || identity.isOperator || !(await core.data.supports('accessReset'))) return {};
+  if (identity === null || identity.isOperator) return {};
   const { account } = await core.index.look({ account: identity.account, container: null, name: null });
   if ((await currentIdentity(context)) === null) throw new ObjectError('revoked', identity.account);
   return { afterResetAtMs: account?.accessResetAtMs ?? 0 };

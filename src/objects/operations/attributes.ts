@@ -4,7 +4,7 @@ import type { Committed } from '../calls.ts';
 import type { AttributeChange } from '../core/attributes.ts';
 import type { VersionId } from '../core/versions.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
-import { confirmAuthorized, enforce, requireObjectFeature } from './context.ts';
+import { confirmAuthorized, enforce } from './context.ts';
 import { bypassOf } from './locks.ts';
 import type { ObjectContext } from './objects.ts';
 import { unlessRefused } from './types.ts';
@@ -21,7 +21,6 @@ export async function changeAttributes(
   if (version !== undefined) await enforceOnVersion(context, version);
   else
     enforce(withoutCannedAcl(context), Object.keys(change).every((name) => name === 'tags') ? 'write' : 'administer');
-  await requireObjectFeature(core, 's3');
   // The body with the change may have taken long to arrive.
   await confirmAuthorized(context);
   const request = { ...resource, change, ...(version && { version }), ...bypassOf(context, requestsBypass) };

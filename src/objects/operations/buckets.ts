@@ -6,7 +6,7 @@ import { RESERVED_BUCKETS } from '../index/buckets/bucket-steps.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { confinedBucket } from '../policy/restrictions.ts';
 import { type ContainerContext, checkContainerName } from './containers.ts';
-import { enforce, type ObjectCore, requireObjectFeature } from './context.ts';
+import { enforce, type ObjectCore } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The settings that a bucket has from its first moment. */
@@ -14,7 +14,7 @@ export type BucketSettings = Omit<ContainerChange, 'account' | 'container' | 'ma
 
 /**
  * Returns the caller's account if that has a container with this name, else the account that has claimed the name, or
- * null. Needs feature level 4. The result must not be cached: the name may pass to another tenant at any time.
+ * null. The result must not be cached: the name may pass to another tenant at any time.
  */
 export async function resolveBucket(core: ObjectCore, identity: Identity | null, bucket: string) {
   const account = identity?.account ?? null;
@@ -35,7 +35,6 @@ export async function createBucket(context: ContainerContext, settings: BucketSe
   enforce(context, 'administer', hasSettings ? undefined : 's3:CreateBucket');
   checkContainerName(container);
   if (RESERVED_BUCKETS.has(container) && context.found.container === null) throw new ObjectError('name-taken');
-  await requireObjectFeature(context.core, 's3');
   const change = { ...settings, account, container, mayCreate: true, isBucket: true } as const;
   return unlessRefused(await context.core.index.changeContainer(change));
 }
@@ -43,7 +42,6 @@ export async function createBucket(context: ContainerContext, settings: BucketSe
 export async function setVersioning(context: ContainerContext, isVersioning: boolean): Promise<void> {
   const { account, container } = context.resource;
   enforce(context, 'administer');
-  await requireObjectFeature(context.core, 's3');
   const change = { account, container, headers: {}, mayCreate: false, isVersioning, recordsSuspension: true } as const;
   unlessRefused(await context.core.index.changeContainer(change));
 }

@@ -5,7 +5,6 @@ import type { DeleteTarget, Refusal, Refused } from '../calls.ts';
 import type { DeletionLabel } from '../core/moves.ts';
 import { keyAllows } from '../policy/restrictions.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
-import { labelFields } from './objects.ts';
 import { runBulkChange } from './pacing.ts';
 import { hasPolicy } from './policy-lookups.ts';
 import { ObjectError } from './types.ts';
@@ -50,7 +49,7 @@ async function removeInBatches(
 ) {
   const { core, trace, resource } = context;
   const { account } = resource;
-  const common = { account, ...(await labelFields(context, label)) };
+  const common = { account, ...(label && { deletion: label }) };
   const results: (Refused | null)[] = [];
   const remove = async (places: readonly number[]) => {
     progress();
@@ -76,7 +75,6 @@ async function deniedTargets(context: RequestContext, targets: readonly DeleteTa
   const { core, principal, resource } = context;
   const { account } = resource;
   const [guarded, denied] = [new Set<string>(), new Set<DeleteTarget>()];
-  // The lookup is needed at every feature level: a policy outlasts a recovery to a lower one.
   await forEachBounded(new Set(targets.map(({ container }) => container)), PARALLEL_LOOKUPS, async (container) => {
     if (hasPolicy(await core.index.look({ account, container, name: null }))) guarded.add(container);
   });

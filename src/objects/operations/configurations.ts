@@ -4,7 +4,7 @@ import { readConfiguration } from '../buckets/configuration-cache.ts';
 import { MAX_CONFIGURATION_BYTES } from '../buckets/records.ts';
 import type { ConfigurationKind } from '../core/records.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, isVirtual, requireObjectFeature } from './context.ts';
+import { enforce, isVirtual } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 export { readConfiguration };
@@ -25,6 +25,5 @@ export async function putConfiguration(context: ContainerContext, kind: Configur
     const message = `The ${kind} configuration must not exceed ${MAX_CONFIGURATION_BYTES} bytes when it is stored.`;
     throw new ArchipelagoError('invalid-argument', message);
   }
-  await requireObjectFeature(context.core, 's3');
   unlessRefused(await context.core.index.changeConfiguration({ account, container, kind, text }));
 }

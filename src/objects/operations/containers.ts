@@ -4,11 +4,10 @@ import { withoutSecrets } from '../auth/acl.ts';
 import { allows, type Resource } from '../auth/authorize.ts';
 import { LISTED_AT_ONCE, type ListedContainer } from '../calls.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
-import { CONTAINER_QUOTA_HEADERS } from '../core/quotas.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
 import { confinedBucket } from '../policy/restrictions.ts';
-import { GROUP_HEADER, groupsOf } from '../sharing/grants.ts';
+import { GROUP_HEADER } from '../sharing/grants.ts';
 import { fenceOfHeaders } from './access-fence.ts';
 import { enforceAccessChange, visibleHeaders, withCannedAcl } from './container-access.ts';
 import {
@@ -19,7 +18,6 @@ import {
   isVirtual,
   type ObjectCore,
   type RequestContext,
-  requireObjectFeature,
 } from './context.ts';
 import { type ChargedRequest, readPages } from './pacing.ts';
 import { ObjectError, unlessRefused } from './types.ts';
@@ -92,8 +90,6 @@ async function describeAccount(context: RequestContext) {
 /** Nothing changes unless the account's headers have the `expected` values. */
 export async function updateAccount(context: RequestContext, headers: Headers, expected?: Headers): Promise<void> {
   enforce(context, 'administer');
-  if (expected) await requireObjectFeature(context.core, 'sharingConditions');
-  if (groupsOf(headers).some(([, members]) => members !== '')) await requireObjectFeature(context.core, 'sharing');
   const fence = await fenceOfHeaders(context, headers);
   const change = { headers, revokes: true, ...fence, ...(expected && { expected }) } as const;
   unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, ...change }));
@@ -143,9 +139,6 @@ export async function putContainer(
   enforceAccessChange(context, requested);
   const headers = withCannedAcl(context, requested);
   if (isVersioning !== undefined) enforce(context, 'administer', 's3:PutBucketVersioning');
-  if (isVersioning || Object.values(CONTAINER_QUOTA_HEADERS).some((name) => headers[name]))
-    await requireObjectFeature(context.core, isVersioning ? 'versioning' : 'quotas');
-  // A suspension is sent at every level, because a recovery may have lowered it. Version 0.3.0 ignores it.
   const versioning = isVersioning !== undefined && { isVersioning };
   const fence = await fenceOfHeaders(context, headers);
   return unlessRefused(

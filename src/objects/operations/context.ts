@@ -3,7 +3,7 @@
  * operation. Each operation authorizes its own action again, which needs no further lookup.
  */
 
-import type { Clock, Feature } from '../../base/index.ts';
+import type { Clock } from '../../base/index.ts';
 import { type AccountScheduler, ANONYMOUS } from '../account-scheduler.ts';
 import type { Signer } from '../auth/access-keys.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
@@ -176,9 +176,9 @@ export function withConditionValues<Context extends Request>(
   return { ...context, conditionValues: (key: ConditionKey) => values[key] ?? context.conditionValues?.(key) };
 }
 
-/** Must precede every use of a feature that version 0.3.0 lacks. */
-export async function requireObjectFeature({ data }: ObjectCore, feature: Feature): Promise<void> {
-  if (!(await data.supports(feature))) throw new ObjectError('needs-upgrade');
+export function credentialServiceOf({ credentialService }: ObjectCore): CredentialService {
+  if (credentialService === undefined) throw new ObjectError('forbidden');
+  return credentialService;
 }
 
 export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
@@ -191,12 +191,12 @@ async function lookUp(request: Request): Promise<Lookup> {
   const resource = { account, container, name };
   if (isVirtual(core, resource)) return NOT_LOOKED_UP;
   let found = await core.index.look(resource);
-  // A superuser can name any account. Those that an earlier version has created stay usable.
+  // A superuser can name any account. A stored account with a longer name stays usable.
   if (found.account === null && Buffer.byteLength(account) > MAX_ACCOUNT_NAME_BYTES)
     throw new ObjectError('account-name');
   const { identity } = principal;
   const mayBeShared = identity !== null && (container === null ? found.account : found.container?.hasShares);
-  if (mayBeShared && !hasOwnerRole(request) && (await core.data.supports('sharing')))
+  if (mayBeShared && !hasOwnerRole(request))
     found = await core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
   // An owner must be able to replace a policy that cannot be read.
   if (!hasPolicy(found) || (managesPolicy(permission) && isOwner(request))) return found;

@@ -14,7 +14,7 @@ import { numberOf, type VersionId } from '../core/versions.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { readingChange } from '../policy/policy.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
-import { isVirtual, openOther, requireObjectFeature } from './context.ts';
+import { isVirtual, openOther } from './context.ts';
 import { allowsEffect, enforceEffect } from './effects.ts';
 import { StaticReach } from './large/reach.ts';
 import { canShareSegments, shareSegments } from './large/share-segments.ts';
@@ -139,7 +139,6 @@ async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
   // A temporary URL for a PUT must not delete other objects.
   if (source.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
   enforceEffect(source, 'delete');
-  await requireObjectFeature(source.core, 'hashmaps');
   const { found, resource } = source;
   // A manifest names segments in its own account.
   if (found.object && isManifest(found.object) && resource.account !== to.account)
@@ -170,7 +169,7 @@ async function copy(
   checkTarget(target, options);
   if (range === null) throw new ObjectError('bad-range');
   const { start, end } = range;
-  const { bytes, etag, modifiedAtMs, contentType, metadata, record } = source;
+  const { bytes, etag, contentType, metadata, record } = source;
   const isWhole = end - start === bytes;
   const common = { ...writerOf(target), ...(moved && { moved }) };
   const own = source.large?.manifest.record ?? record;
@@ -197,12 +196,8 @@ async function copy(
     (isInPlace && evaluateConditions(conditions, source) !== 'met')
   )
     return { refused: 'unmet' };
-  // A copy onto its own source must not undo a concurrent change. Below feature level 4 only the conditions ensure
-  // that.
-  const guard = isInPlace && {
-    inPlace: { ...change, etag, fromConditions },
-    conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
-  };
+  // A copy onto its own source must not undo a concurrent change.
+  const guard = isInPlace && { inPlace: { ...change, etag, fromConditions } };
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
   const commit = { ...to, ...metadataOfCopy(change, inherited), conditions, ...guard, ...common };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };

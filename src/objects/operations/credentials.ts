@@ -14,10 +14,10 @@ import {
   SSO_KEY,
 } from '../../base/index.ts';
 import { s3KeysOf } from '../auth/access-keys.ts';
-import type { CredentialCall, CredentialService } from '../auth/credential-service.ts';
+import type { CredentialCall } from '../auth/credential-service.ts';
 import { describeKey, describeKeys, keyOfIdentity } from '../auth/user-keys.ts';
 import type { Identity } from '../core/identity.ts';
-import { enforce, enforceUnrestricted, NOT_LOOKED_UP, type ObjectCore, requireObjectFeature } from './context.ts';
+import { credentialServiceOf, enforce, enforceUnrestricted, NOT_LOOKED_UP, type ObjectCore } from './context.ts';
 import { countRequest } from './rate-limit.ts';
 import { ObjectError } from './types.ts';
 
@@ -34,14 +34,13 @@ export async function describeCaller(core: ObjectCore, by: Identity, withS3: boo
 export async function listKeys(core: ObjectCore, by: Identity): Promise<KeyDescription[]> {
   enforceUnrestricted(by);
   await countRequest(core, by.account);
-  await requireObjectFeature(core, 'namedKeys');
   return describeKeys((await recordsOf(core, by)).user, core.clock.wallMs());
 }
 
 export async function listMembers(core: ObjectCore, by: Identity): Promise<MemberDescription[]> {
   enforceAdmin(core, by);
   await countRequest(core, by.account);
-  return (await serviceOf(core)).members(by.account);
+  return credentialServiceOf(core).members(by.account);
 }
 
 /** A revocation is exempt from the request rate limit, which the holder of a leaked key could use up. */
@@ -51,7 +50,7 @@ export async function changeCredentials(core: ObjectCore, call: CredentialCall):
   if (kind !== 'createKey' && kind !== 'revokeKey') enforceAdmin(core, by);
   else if (kind === 'createKey' || name !== (by.keyName ?? DEFAULT_KEY)) enforceUnrestricted(by);
   if (kind === 'createKey' || kind === 'addMember') await countRequest(core, by.account);
-  const result = await (await serviceOf(core)).change(call);
+  const result = await credentialServiceOf(core).change(call);
   if (result === 'rate-limited') throw new ObjectError(result);
   return result;
 }
@@ -59,7 +58,7 @@ export async function changeCredentials(core: ObjectCore, call: CredentialCall):
 /** Ends the account's keys, temporary URLs and links, and gives the caller a new default key. */
 export async function resetAccountKeys(core: ObjectCore, by: Identity, key: string | null): Promise<AccountReset> {
   enforceAdmin(core, by);
-  return (await serviceOf(core)).reset({ account: by.account, name: by.user, by, key });
+  return credentialServiceOf(core).reset({ account: by.account, name: by.user, by, key });
 }
 
 /** Like a revocation, it is exempt from the request rate limit. */
@@ -68,7 +67,7 @@ export async function signOut(core: ObjectCore, token = ''): Promise<Identity> {
   if (found === null) throw new ObjectError('unauthenticated');
   if (found.record === null)
     throw new ArchipelagoError('invalid-argument', 'This token is not a session. To end it, revoke its key.');
-  await (await serviceOf(core)).signOut({ by: found.identity, session: found.record });
+  await credentialServiceOf(core).signOut({ by: found.identity, session: found.record });
   return found.identity;
 }
 
@@ -79,12 +78,6 @@ export function enforceAdmin(core: ObjectCore, identity: Identity): void {
   const principal = { identity, temporaryUrl: null, referer: undefined };
   const resource = { account: identity.account, container: null, name: null };
   enforce({ core, credentials, principal, action, resource, found: NOT_LOOKED_UP }, action);
-}
-
-async function serviceOf(core: ObjectCore): Promise<CredentialService> {
-  await requireObjectFeature(core, 'namedKeys');
-  if (core.credentialService === undefined) throw new ObjectError('needs-upgrade');
-  return core.credentialService;
 }
 
 async function recordsOf({ authentication }: ObjectCore, by: Identity) {

@@ -143,7 +143,7 @@ export class HashmapBlocks {
     const missing: string[] = [];
     for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
       const blocks = hashes.map((sha256) => ({ sha256, found: this.sources.get(sha256)!.readable[0] ?? null }));
-      const request = { ...this.page, pending: this.pending, blocks };
+      const request = { ...this.page, pending: this.pending!, blocks };
       missing.push(...unlessRefused(await this.context.core.index.reserveBlocks(request)));
     }
     return missing.filter((sha256) => !this.retained.canCopy(sha256));

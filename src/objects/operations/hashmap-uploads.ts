@@ -8,7 +8,7 @@ import { MerkleHash } from '../core/hashes.ts';
 import type { Identity } from '../core/identity.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import type { CommitIds } from '../data/object-data.ts';
-import { confirmAuthorized, type ObjectCore, openOther, requireObjectFeature } from './context.ts';
+import { confirmAuthorized, type ObjectCore, openOther } from './context.ts';
 import { DamagedBlocks, forEachHash, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { admitHashmap } from './pending-uploads.ts';
@@ -37,11 +37,10 @@ export async function putHashmap(
   opened: ObjectContext,
   { readHashmap, etag: expected, verifies, progress, ...upload }: HashmapUpload,
 ): Promise<HashmapResult> {
-  const { core, resource } = opened;
+  const { resource } = opened;
   const fields = { ...upload, conditions: await prepareWrite(opened, upload) };
   checkTarget(opened, fields);
   requireUser(opened);
-  await requireObjectFeature(core, 'hashmaps');
   const hashmap = checked(await readHashmap());
   const merkle = await merkleOf(opened, hashmap);
   // The MD5 is unknown. Clients recognize the form of a multipart upload's ETag, and do not compare it with one.
@@ -128,14 +127,8 @@ export async function postBlocks(
   mustBeRequested: boolean,
 ): Promise<string[]> {
   const uploader = uploaderOf(identity);
-  await requireObjectFeature(core, 'hashmaps');
   if ((length ?? 0) > MAX_HASHES * BLOCK_BYTES) throw new ObjectError('too-many-blocks');
-  if (
-    mustBeRequested &&
-    (await core.data.supports('pendingUploads')) &&
-    !(await core.index.mayAwaitBlocks({ uploader }))
-  )
-    throw new ObjectError('unrequested-block');
+  if (mustBeRequested && !(await core.index.mayAwaitBlocks({ uploader }))) throw new ObjectError('unrequested-block');
   const hashes: string[] = [];
   const result = await core.data.writeBlocks(body, length, uploader.account, async (piece, generation) => {
     if (hashes.push(piece.sha256!) > MAX_HASHES) throw new ObjectError('too-many-blocks');

@@ -61,8 +61,7 @@ async function findLink(
   conditionValues: ConditionValues | undefined,
   trace: RequestTrace | undefined,
 ): Promise<LinkContext> {
-  const isPossible = TOKEN.test(token) && (await core.data.supports('sharing'));
-  const resource = isPossible ? await core.index.findLink({ token }) : null;
+  const resource = TOKEN.test(token) ? await core.index.findLink({ token }) : null;
   const found = resource && (await core.index.lookShared({ ...resource, reader: null }));
   const link = activeLink(found?.sharing?.link ?? '', core.clock.wallMs());
   if (!resource || !found || link?.token !== token || !(await core.authentication.isOpen(resource.account)))

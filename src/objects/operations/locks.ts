@@ -2,14 +2,7 @@
 import type { ObjectAttributes } from '../core/attributes.ts';
 import { type LockConfiguration, usesLock } from '../core/locks.ts';
 import type { ContainerContext } from './containers.ts';
-import {
-  confirmAuthorized,
-  enforce,
-  isAllowed,
-  isVirtual,
-  type RequestContext,
-  requireObjectFeature,
-} from './context.ts';
+import { confirmAuthorized, enforce, isAllowed, isVirtual, type RequestContext } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** Returns null if the container does not have object lock. */
@@ -24,7 +17,6 @@ export function getLockConfiguration(context: ContainerContext): LockConfigurati
 export async function putLockConfiguration(context: ContainerContext, lock: LockConfiguration): Promise<void> {
   const { core, resource } = context;
   enforce(context, 'administer');
-  await requireObjectFeature(core, 'objectLock');
   // The body with the configuration may have taken long to arrive.
   await confirmAuthorized(context);
   const { account, container } = resource;

@@ -10,7 +10,7 @@ import { headersProblem } from '../core/headers.ts';
 import { isLocked } from '../core/locks.ts';
 import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
 import { isKept } from '../core/versions.ts';
-import { openOther, requireObjectFeature } from './context.ts';
+import { openOther } from './context.ts';
 import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './effects.ts';
 import { enforceRenewal } from './large/reach.ts';
 import { commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
@@ -40,7 +40,7 @@ export async function updateObject(opened: ObjectContext, describe: () => Update
 async function update(context: ObjectContext, describe: () => Update): Promise<Refused | Committed> {
   const { core, resource, found } = context;
   const record = existingRecord(context);
-  const { upload, slo, attributes: { tags, isPublic } = {} } = record;
+  const { slo, attributes: { tags, isPublic } = {} } = record;
   const described = describe();
   const { headers } = mergeMetadata({ ...described, isFresh: !described.isMerge }, record);
   const keepsContent = headers[MANIFEST_HEADER] === record.headers[MANIFEST_HEADER];
@@ -49,13 +49,12 @@ async function update(context: ObjectContext, describe: () => Update): Promise<R
   enforceWrite(context, { ...described, attributes });
   const conditions = await prepareWrite(context, { ...described, ...(slo && { slo }) }, keepsContent);
   if (keepsContent) await enforceRenewal(context, record);
-  if (described.isMerge) await requireObjectFeature(core, 'hashmaps');
   if (headersProblem(described.headers) !== null) throw new ObjectError('too-many-headers');
   if (isKept(record, found.container) && !allowsEffect(context, 'destroy-version'))
     return addVersion(context, { ...described, conditions }, keepsContent);
   const { writer } = writerOf(context);
   const manifestWriter = described.headers[MANIFEST_HEADER] && writer && { writer };
-  return core.index.changeObject({ ...resource, upload, ...described, conditions, ...manifestWriter });
+  return core.index.changeObject({ ...resource, ...described, conditions, ...manifestWriter });
 }
 
 /** The new version has the content and the tags of the current one. */

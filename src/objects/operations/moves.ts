@@ -7,7 +7,7 @@ import { isExposedByBucket, isExposedByShare, type MoveEnd } from '../sharing/ex
 import type { AccessKeeping, Folder, FolderMove, SharingRights } from '../sharing/moves.ts';
 import { nearestShare } from '../sharing/paths.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, inspectOther, isAllowed, isOwner, type RequestContext, requireObjectFeature } from './context.ts';
+import { enforce, inspectOther, isAllowed, isOwner, type RequestContext } from './context.ts';
 import { allowsEffect, granting } from './effects.ts';
 import type { ObjectContext } from './objects.ts';
 import { takeTurn } from './pacing.ts';
@@ -41,7 +41,6 @@ export async function accessKeeping(
   target: ObjectContext,
   allowsExposure: boolean,
 ): Promise<AccessKeeping> {
-  await requireObjectFeature(source.core, 'shareMoves');
   return { ...policyChange(source, target), rights: isOwner(target) ? rightsAt(target) : null, allowsExposure };
 }
 
@@ -56,7 +55,6 @@ export async function moveShares(
   enforce(context, 'administer');
   const target = await inspectOther(context, { account, container: to.container, name: null });
   enforce(target, 'administer');
-  await requireObjectFeature(context.core, 'shareMoves');
   if (context.found.container === null || target.found.container === null) throw new ObjectError('no-container');
   checkLengths([from, to.name]);
   const rights = rightsAt(forPrefix(target, to.name && `${to.name}/`));

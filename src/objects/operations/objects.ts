@@ -17,7 +17,6 @@ import {
   NOT_LOOKED_UP,
   openOther,
   type RequestContext,
-  requireObjectFeature,
   verdictOf,
   whileAuthorized,
   withoutShares,
@@ -107,21 +106,17 @@ export async function commitWritten(context: ObjectContext, commit: Request<'com
 export async function deleteObject(
   context: ObjectContext,
   requested: Conditions,
-  label?: DeletionLabel,
+  deletion?: DeletionLabel,
 ): Promise<Removed | null> {
   enforceEffect(context, 'delete');
   // With versioning, an absent object gets a marker too.
   const mayBeAbsent =
     context.found.container?.versioning === 'enabled' && Buffer.byteLength(context.resource.name) <= MAX_NAME_BYTES;
-  const upload = mayBeAbsent ? '' : existingRecord(context).upload;
+  if (!mayBeAbsent) existingRecord(context);
   const conditions = await conditionsOnRecord(context, requested);
-  const deletion = label && (await labelFields(context, label));
-  return unlessRefused(await context.core.index.remove({ ...context.resource, upload, conditions, ...deletion }));
-}
-
-/** Below feature level 7, a deletion succeeds without its label. */
-export async function labelFields({ core }: RequestContext, deletion: DeletionLabel | undefined) {
-  return deletion !== undefined && (await core.data.supports('renames')) ? { deletion } : {};
+  return unlessRefused(
+    await context.core.index.remove({ ...context.resource, conditions, ...(deletion && { deletion }) }),
+  );
 }
 
 /** Refuses a write before its data is transferred. The commit checks the container and the conditions again. */
@@ -161,9 +156,8 @@ export function writerOf(
 }
 
 /** A manifest would extend a temporary URL to other objects. */
-export async function checkManifestWriter({ core, principal }: RequestContext): Promise<void> {
+export function checkManifestWriter({ principal }: RequestContext): void {
   if (principal.temporaryUrl !== null) throw new ObjectError('manifest-by-url');
-  await requireObjectFeature(core, 'largeObjects');
 }
 
 /**
@@ -177,7 +171,7 @@ export async function prepareWrite(
 ): Promise<Conditions> {
   const manifest = headers[MANIFEST_HEADER];
   if (manifest) {
-    await checkManifestWriter(context);
+    checkManifestWriter(context);
     const segments = parseDynamicManifest(manifest);
     if (slo !== undefined || segments === null) throw new ObjectError('bad-manifest');
     if (!keepsSegments) await enforcePrefixReach(context, segments.container, segments.prefix);

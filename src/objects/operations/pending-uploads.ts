@@ -4,29 +4,20 @@ import type { Identity } from '../core/identity.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListedPending } from '../pending/calls.ts';
 import type { ContainerContext } from './containers.ts';
-import {
-  enforce,
-  hasOwnerRole,
-  isAllowed,
-  type ObjectCore,
-  type RequestContext,
-  requireObjectFeature,
-} from './context.ts';
+import { enforce, hasOwnerRole, isAllowed, type ObjectCore, type RequestContext } from './context.ts';
 import { type HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import type { ObjectContext } from './objects.ts';
 import { checkQuota } from './quotas.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
-/** Refuses an upload that exceeds a quota or a limit. Returns its tag, or undefined below feature level 5. */
+/** Refuses an upload that exceeds a quota or a limit. Returns its tag. */
 export async function admitHashmap(
   context: ObjectContext,
   { takenPostedBytes }: HashmapBlocks,
   upload: { readonly bytes: number; readonly merkle: string; readonly newHashes: number },
-): Promise<string | undefined> {
+): Promise<string> {
   const { core, resource: target } = context;
-  const isPending = await core.data.supports('pendingUploads');
-  await checkQuota(context, isPending ? 0 : upload.bytes - takenPostedBytes);
-  if (!isPending) return undefined;
+  await checkQuota(context, 0);
   const identity = requireUser(context);
   const client = { uploader: uploaderOf(identity), writer: `${identity.account}:${identity.user}` };
   return unlessRefused(await core.index.admitPending({ ...upload, ...client, target, takenPostedBytes })).tag;
@@ -34,8 +25,7 @@ export async function admitHashmap(
 
 /** Needs no right, so that a user who has lost it can still release the charge. */
 export async function abortOwnHashmap(core: ObjectCore, identity: Identity, target: ObjectKey): Promise<void> {
-  if (await core.data.supports('pendingUploads'))
-    await core.index.abortPending({ target, uploader: uploaderOf(identity) });
+  await core.index.abortPending({ target, uploader: uploaderOf(identity) });
 }
 
 /** An owner aborts the uploads of all users to the name. `context` is null for a user who must not write there. */
@@ -45,7 +35,6 @@ export async function abortHashmaps(
   target: ObjectKey,
   context: RequestContext | null,
 ): Promise<void> {
-  await requireObjectFeature(core, 'pendingUploads');
   const abortsAll = context !== null && hasOwnerRole(context) && isAllowed(context, 'write', 's3:AbortMultipartUpload');
   await core.index.abortPending({ target, uploader: abortsAll ? null : uploaderOf(identity) });
 }
@@ -54,7 +43,6 @@ export async function listHashmaps(context: ContainerContext, marker: string): P
   const { core, resource, found } = context;
   if (!hasOwnerRole(context)) throw new ObjectError('forbidden');
   enforce(context, 'read', 's3:ListBucketMultipartUploads');
-  await requireObjectFeature(core, 'pendingUploads');
   if (found.container === null) throw new ObjectError('no-container');
   return core.index.listPending({ account: resource.account, container: resource.container, marker });
 }

@@ -1,7 +1,7 @@
 /** The labels of users, the look-up of an address, and the shares that a recipient has hidden. */
 import type { HidingChange, PeopleService } from '../auth/people.ts';
 import type { Identity } from '../core/identity.ts';
-import { enforceUnrestricted, type ObjectCore, requireObjectFeature } from './context.ts';
+import { credentialServiceOf, enforceUnrestricted, type ObjectCore } from './context.ts';
 import { enforceAdmin } from './credentials.ts';
 import { countRequest } from './rate-limit.ts';
 import { ObjectError } from './types.ts';
@@ -29,12 +29,9 @@ function refuseConfined({ restriction }: Identity): void {
   if (restriction?.bucket) throw new ObjectError('restricted-key');
 }
 
-/** The level also ensures that the control process has the methods. */
 async function serviceOf(core: ObjectCore, by: Identity): Promise<PeopleService> {
   await countRequest(core, by.account);
-  await requireObjectFeature(core, 'people');
-  if (core.credentialService === undefined) throw new ObjectError('needs-upgrade');
-  return core.credentialService.people;
+  return credentialServiceOf(core).people;
 }
 
 function admitted<Result>(result: Result | 'rate-limited'): Result {

@@ -1,7 +1,7 @@
 /** Sets quotas, and refuses uploads before their data is transferred. The commit makes the exact decision. */
 import { containerQuota, type QuotaChange, usageOf } from '../core/quotas.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Quota } from '../core/records.ts';
-import { enforce, type RequestContext, requireObjectFeature } from './context.ts';
+import { enforce, type RequestContext } from './context.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** Changes an account's quota together with its metadata. */
@@ -9,7 +9,6 @@ export async function setAccountQuota(context: RequestContext, quota: QuotaChang
   const { core, principal, resource } = context;
   enforce(context, 'administer');
   if (!principal.identity?.isOperator) throw new ObjectError('forbidden');
-  await requireObjectFeature(core, 'quotas');
   unlessRefused(await core.index.changeAccount({ account: resource.account, headers, quota, revokes: true }));
 }
 
@@ -20,7 +19,6 @@ export async function setAccountQuota(context: RequestContext, quota: QuotaChang
 export async function checkQuota(context: RequestContext, bytes: number): Promise<number> {
   const rooms = roomsOf(context);
   if (rooms.every((room) => room.bytes === UNLIMITED && room.objects === UNLIMITED)) return UNLIMITED;
-  if (!(await context.core.data.supports('quotas'))) return UNLIMITED;
   const replaced = await replacedVersion(context);
   const maxBytes = Math.min(...rooms.map((room) => room.bytes)) + (replaced?.size ?? 0);
   if (bytes > maxBytes || (replaced === null && rooms.some((room) => room.objects === 0)))

@@ -6,7 +6,7 @@ import { activeLink, isMovingLink } from '../sharing/links.ts';
 import { folderPrefix, nearestShare } from '../sharing/paths.ts';
 import { describeReaders, describesHidden, findNewReaders, type Location } from '../sharing/readers.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, inspectOther, isAllowed, isOwner, type RequestContext, requireObjectFeature } from './context.ts';
+import { enforce, inspectOther, isAllowed, isOwner, type RequestContext } from './context.ts';
 import { allowsEffect } from './effects.ts';
 import { CHECKS_A_TURN, checkLengths, type NamedContext, openNames, policyChange, rightsAt } from './moves.ts';
 import { takeTurn } from './pacing.ts';
@@ -133,7 +133,6 @@ export async function revokeEnded(context: ContainerContext, name: string, revoc
 
 async function openForRevocation(context: ContainerContext, name: string) {
   enforce(context, 'administer');
-  await requireObjectFeature(context.core, 'endedShares');
   if (context.found.container === null) throw new ObjectError('no-container');
   checkLengths([name]);
   return context.resource;

@@ -25,7 +25,6 @@ import {
   isOwner,
   type ObjectCore,
   type RequestContext,
-  requireObjectFeature,
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
 import type { ObjectContext } from './objects.ts';
@@ -52,31 +51,18 @@ export interface SharingView {
 }
 
 /** Returns the stored form of a link with a new token. */
-export async function newLink(core: ObjectCore, terms: Omit<Link, 'token'>): Promise<string> {
-  if (terms.isFolder || terms.expiresAtMs !== null) await requireObjectFeature(core, 'linkOptions');
+export function newLink(terms: Omit<Link, 'token'>): string {
   return formatLink({ token: randomBytes(TOKEN_BYTES).toString('hex'), ...terms });
 }
 
 const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
 
-/**
- * Returns false below feature level 4, where there is nothing to revoke. Throws if the container has shares from
- * before a recovery to that lower level.
- */
-export async function canChangeSharing(context: RequestContext): Promise<boolean> {
-  if (hasSharing(context)) await requireObjectFeature(context.core, 'sharing');
-  return context.core.data.supports('sharing');
-}
-
 /** Revoking the link also ends the public ACL, so that the object is private afterwards. */
 export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {
   const { core, resource } = context;
   enforceSharing(context, change);
-  if (change.expectedGrants !== undefined) {
-    // The outcome discloses the entries.
-    enforceEffect(context, 'read-access');
-    await requireObjectFeature(core, 'sharingConditions');
-  }
+  // The outcome discloses the entries.
+  if (change.expectedGrants !== undefined) enforceEffect(context, 'read-access');
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
   unlessRefused(await core.index.changeSharing({ ...resource, ...change, conditions }));
   if (change.link === '' && context.found.object?.attributes?.isPublic)
@@ -111,11 +97,10 @@ export function listSharedObjects(context: ContainerContext, query: ListQuery) {
 }
 
 /** Returns null if there is nothing to list. An owner sees all shares, and another user those that name that user. */
-async function filterOf(context: RequestContext, linksOnly: boolean): Promise<ShareFilter | null> {
+function filterOf(context: RequestContext, linksOnly: boolean): ShareFilter | null {
   enforceBrowsing(context);
   const { identity } = context.principal;
   if (hasOwnerRole(context)) enforceUnrestricted(identity);
-  await requireObjectFeature(context.core, 'sharing');
   return identity && { reader: isOwner(context) ? null : readerOf(identity), linksOnly };
 }
 
@@ -124,7 +109,7 @@ export async function listSharedContainers(
   linksOnly: boolean,
   query: ListQuery,
 ): Promise<(ListedContainer | Subdirectory)[]> {
-  const filter = await filterOf(context, linksOnly);
+  const filter = filterOf(context, linksOnly);
   const { account } = context.resource;
   if (filter === null) return [];
   const list = (page: ListQuery) => context.core.index.sharedContainers({ account, ...filter, query: page });
@@ -134,7 +119,7 @@ export async function listSharedContainers(
 
 /** Lists the shared paths themselves. A path without an object appears as an empty folder. */
 export async function listSharedPaths(context: ContainerContext, linksOnly: boolean, query: ListQuery) {
-  const filter = await filterOf(context, linksOnly);
+  const filter = filterOf(context, linksOnly);
   const { account, container } = context.resource;
   if (filter === null) return [];
   enforceListing(context, 'browse', query, 's3:ListBucket');
@@ -157,7 +142,6 @@ export async function listSharedPaths(context: ContainerContext, linksOnly: bool
 /** Lists the accounts that share something with the user, after `marker`. */
 export async function listSharers(core: ObjectCore, identity: Identity, { marker, limit }: ListQuery) {
   await countRequest(core, identity.account);
-  await requireObjectFeature(core, 'sharing');
   const found: Sharer[] = [];
   let next: string | null = marker;
   for (let pages = 0; next !== null && found.length < limit && pages < MAX_SHARER_PAGES; pages++) {

@@ -10,15 +10,7 @@ import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import { hasId, idOf, numberOf, type VersionId } from '../core/versions.ts';
 import type { Permission } from '../policy/permissions.ts';
 import { type ContainerContext, getContainer } from './containers.ts';
-import {
-  enforce,
-  enforceListing,
-  isAllowed,
-  isVirtual,
-  type RequestContext,
-  requireObjectFeature,
-  withConditionValues,
-} from './context.ts';
+import { enforce, enforceListing, isAllowed, isVirtual, type RequestContext, withConditionValues } from './context.ts';
 import { bypassOf } from './locks.ts';
 import { getObject, type ObjectContext } from './objects.ts';
 import { readPages } from './pacing.ts';
@@ -31,7 +23,6 @@ const MAX_VERSIONS = 10_000;
 export async function openVersion(context: ObjectContext, version: VersionId) {
   const { core, resource, found } = context;
   enforce(context, 'read');
-  if (version !== 'null') await requireObjectFeature(core, 'versioning');
   if (isVirtual(core, resource)) {
     if (!hasId({}, version)) throw new ObjectError('no-object');
     return { ...context, marker: null };
@@ -70,7 +61,6 @@ export async function deleteVersion(
   requestsBypass = false,
 ): Promise<Removed> {
   await enforceOnVersion(context, version, 's3:DeleteObjectVersion');
-  await requireObjectFeature(context.core, 'versioning');
   const removal = { ...context.resource, version, conditions, ...bypassOf(context, requestsBypass) };
   return unlessRefused(await context.core.index.removeVersion(removal));
 }
@@ -78,7 +68,6 @@ export async function deleteVersion(
 /** Authorizes the listing, and returns the function that lists. `versionMarker` refers to the name in `marker`. */
 export async function versionLister(context: ContainerContext) {
   enforce(context, 'administer', 's3:ListBucketVersions');
-  await requireObjectFeature(context.core, 'versioning');
   const { account, container } = context.resource;
   return async (query: ListQuery, start?: VersionId): Promise<(ListedVersion | Subdirectory)[]> => {
     enforceListing(context, 'administer', query, 's3:ListBucketVersions');

@@ -1,4 +1,4 @@
-/** The calls for pending uploads. All are idempotent, and sent from feature level 5. */
+/** The calls for pending uploads. All are idempotent. */
 import type { Refused } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { PendingUpload, Uploader } from './records.ts';

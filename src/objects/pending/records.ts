@@ -50,7 +50,7 @@ export const pendingFor = (target: ObjectKey): Uint8Array => Buffer.concat([pend
 export const pendingKey = (target: ObjectKey, { account, user }: Uploader): Uint8Array =>
   Buffer.concat([pendingFor(target), digest(`${account}:${user}`)]);
 
-/** A tag names one upload. The tags of feature level 4 have no zero byte, and no record. */
+/** A tag names one upload. The tags that version 0.4.0 has stored have no zero byte, and no record. */
 export const tagOf = (key: Uint8Array, { id }: Pick<PendingUpload, 'id'>): string => `${Buffer.from(key)}\0${id}`;
 export const hasRecord = (tag: string): boolean => tag.includes('\0');
 export const keyOfTag = (tag: string): Buffer => Buffer.from(tag.slice(0, tag.lastIndexOf('\0')));

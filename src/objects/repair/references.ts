@@ -12,7 +12,7 @@ export function snapshotOf({ kind, value }: IndexRecord): VolumeId | null {
   return (kind === 'o' || kind === 'v') && 'upload' in value ? (value.snapshot?.id ?? null) : null;
 }
 
-/** Whether a restored reference counts towards the account's limit. Only feature level 5 stores that count. */
+/** Whether a restored reference counts towards the account's limit. An old account record lacks that count. */
 export async function countsSnapshots(records: SurvivingRecords, account: ByteString): Promise<boolean> {
   return (await records.get('a', [account]))?.value.hiddenSnapshots !== undefined;
 }

@@ -37,7 +37,7 @@ export interface ScrubOptions extends VerifierOptions {
   readonly damageEntries: () => Promise<readonly DamageEntry[] | null>;
   /** Called after each block. A new run that starts from this progress continues the work. */
   readonly report: (progress: ScrubProgress) => void;
-  /** Whether the findings of this run have volume ids, which needs the feature `scrubIds`. */
+  /** Whether the findings of this run have volume ids. An old, unfinished run has none. */
   readonly recordsIds: boolean;
   readonly log: Log;
 }

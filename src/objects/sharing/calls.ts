@@ -1,4 +1,4 @@
-/** The calls about shares and public links. They are sent from feature level 4. */
+/** The calls about shares and public links. */
 
 import type { ListedContainer, ListedObject, PackedList, Refused, StatResult } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
@@ -23,7 +23,7 @@ export interface AccessFence {
 export interface SharingChange extends AccessFence, CopiedChange {
   /** Replaces the share. An empty list removes it. */
   readonly grants?: readonly RequestedGrant[];
-  /** The present entries of the path's own share must have this `formatGrants` text. Sent from feature level 6. */
+  /** The present entries of the path's own share must have this `formatGrants` text. */
   readonly expectedGrants?: string;
   /** A new public link in its stored form; see `republish` if the path has one. An empty one revokes the link. */
   readonly link?: string;
@@ -68,7 +68,7 @@ export interface ShareCalls {
   }): Promise<StatResult>;
   /** The caller must compare the token with that of the object's path. */
   findLink(request: { readonly token: string }): Promise<ObjectKey | null>;
-  /** Lists what the link of the folder `name` reaches. Returns null if the link has ended. From feature level 6. */
+  /** Lists what the link of the folder `name` reaches. Returns null if the link has ended. */
   linkedObjects(request: ObjectKey & { readonly token: string; readonly query: ListQuery }): Promise<PackedList | null>;
   sharedPaths(
     request: ShareFilter & { readonly account: string; readonly container: string; readonly query: ListQuery },
@@ -82,10 +82,9 @@ export interface ShareCalls {
     readonly reader: Reader;
     readonly marker: string;
   }): Promise<{ readonly sharers: readonly Sharer[]; readonly next: string | null }>;
-  /** From feature level 6. */
   moveShares(request: FolderMove): Promise<FolderProgress | FolderRefusal>;
   changeSharing(request: ObjectKey & SharingChange & { readonly conditions: Conditions }): Promise<Refused | null>;
-  /** `name` is that of a file, or a folder's prefix. This call and the next are sent from feature level 7. */
+  /** `name` is that of a file, or a folder's prefix. */
   endShares(request: ObjectKey): Promise<number>;
   revokeEnded(request: ObjectKey & { readonly revocation: EndedRevocation }): Promise<null>;
   /**
@@ -95,7 +94,7 @@ export interface ShareCalls {
   revokeGrantee(request: { readonly account: string; readonly user: string | null }): Promise<{ isDone: boolean }>;
   /** Removes the shares and links of one container of the account. Must be repeated until nothing is left. */
   revokeShares(request: { readonly account: string }): Promise<{ isDone: boolean }>;
-  /** Raises the account's `accessResetAtMs`. This call and the next two are sent from feature level 6. */
+  /** Raises the account's `accessResetAtMs`. */
   markAccessReset(request: { readonly account: string }): Promise<null>;
   /** Removes the links of one container of the account. Returns their number, or null if the account has none. */
   revokeLinks(request: { readonly account: string }): Promise<number | null>;

@@ -1,6 +1,6 @@
 /**
  * The grants and the link that a deletion has ended, and that a restore from the trash can return. They admit no user,
- * and appear in no listing and no backup. They need feature level 7.
+ * and appear in no listing and no backup.
  */
 import { admitsUsers, audienceOf, type Grant } from './grants.ts';
 import type { EndedAccess, SharedPath } from './paths.ts';

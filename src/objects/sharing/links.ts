@@ -1,7 +1,6 @@
 /**
- * The stored form of a public link: `TOKEN[.folder][.EXPIRY_MS][.moving]`. The suffixes need feature level 6. They are
- * part of the one value that moves, repairs and backups copy, so no copy can lose them. Earlier versions compare the
- * whole value with the token of a URL, and therefore never serve such a link.
+ * The stored form of a public link: `TOKEN[.folder][.EXPIRY_MS][.moving]`. The suffixes are part of the one value
+ * that moves, repairs and backups copy, so no copy can lose them.
  */
 
 export interface Link {

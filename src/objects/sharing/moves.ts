@@ -1,4 +1,4 @@
-/** The parts of index calls with which a move carries shares and links. They are sent from feature level 6. */
+/** The parts of index calls with which a move carries shares and links. */
 import type { PolicyChange } from './exposure.ts';
 import { admitsUsers, EVERY_USER } from './grants.ts';
 import type { SharedPath } from './paths.ts';

@@ -1,4 +1,4 @@
-/** The calls about the trash of a bucket. They are sent from feature level 6. */
+/** The calls about the trash of a bucket. */
 import type { Refused } from '../calls.ts';
 import type { Subdirectory } from '../core/listing.ts';
 import type { NamedNumber } from '../core/moves.ts';
@@ -28,7 +28,7 @@ export interface Undeletion extends NamedNumber {
   readonly markers: readonly number[];
   /** See `VersionHistory.insertions`. */
   readonly insertions: number;
-  /** From feature level 7: the markers stay, and the version moves from below this one to a free name. */
+  /** The markers stay, and the version moves from below this one to a free name. */
   readonly move?: { readonly marker: number; readonly to: string };
 }
 
@@ -71,8 +71,8 @@ export type RestoredAccess =
   /** `returned` counts the paths that are shared or linked again. With `isWidened`, the object has a new reader. */
   | { readonly returned: number; readonly isWidened: boolean };
 
-/** False for a name that has changed. A request without `access` gets true or false instead of a `RestoredAccess`. */
-export type UndeleteResult = boolean | Refused | RestoredAccess;
+/** False for a name that has changed. */
+export type UndeleteResult = false | Refused | RestoredAccess;
 
 /** The charged size of a purged version, `locked`, or null for a delete marker and for a version that is spared. */
 export type PurgeResult = number | 'locked' | null;
@@ -88,8 +88,8 @@ export interface TrashCalls {
       readonly atMs?: number | undefined;
       readonly isShallow?: boolean;
       /**
-       * From feature level 7, instead of `atMs`: the last version of each deleted file, whatever has become of its
-       * name, of only the `latest` one of each free name, or of those that one deletion has removed.
+       * Instead of `atMs`: the last version of each deleted file, whatever has become of its name, of only the
+       * `latest` one of each free name, or of those that one deletion has removed.
        */
       readonly deletions?: 'all' | 'latest' | { readonly id: string } | undefined;
     },
@@ -99,8 +99,7 @@ export interface TrashCalls {
     request: ContainerName & {
       readonly targets: readonly Undeletion[];
       readonly mayExpose: boolean;
-      /** Sent from feature level 7. */
-      readonly access?: Omit<RestoreTerms, 'mayExpose'>;
+      readonly access: Omit<RestoreTerms, 'mayExpose'>;
     },
   ): Promise<UndeleteResult[]>;
   /** Lists the versions of each name from the oldest one. */
@@ -135,8 +134,8 @@ export interface PurgeScope {
   readonly horizon: number;
   /** Includes the old versions of names that exist or were moved. */
   readonly hasAllVersions: boolean;
-  /** From feature level 7, without `hasAllVersions`: selects deleted files instead of deleted names. */
-  readonly isByRun?: boolean;
+  /** The opposite of `hasAllVersions`: selects the runs of deleted files. */
+  readonly isByRun: boolean;
 }
 
 export const REPEATABLE_TRASH_CALLS = ['restorableVersions', 'purgeableVersions'] satisfies (keyof TrashCalls)[];

@@ -1,7 +1,7 @@
 /** The handlers that list an account's buckets and objects. A page costs the same in a bucket of any size. */
 import type { ObjectEntryView } from '../../api/buckets.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, supports, withTimeout } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   containersIn,
@@ -80,8 +80,7 @@ export function bucketHandlers(cluster: ClusterAccess, files: IndexCaller) {
         });
       const { rows, next } = pageOf(found, query.limit);
       const entries = rows.filter((row) => !hasExpired(row, clock.wallMs())).map(entryOf);
-      if (supports(registry.level, 'sharing'))
-        await readIndex(`bucket '${query.bucket}'`, () => markPublic(key, entries));
+      await readIndex(`bucket '${query.bucket}'`, () => markPublic(key, entries));
       return { entries, next };
     },
   } satisfies Partial<AdminHandlers>;

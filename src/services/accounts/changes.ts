@@ -1,5 +1,5 @@
 /** Events for the changes of an account that only the object index stores. */
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 
 export async function recordChange(
@@ -7,7 +7,6 @@ export async function recordChange(
   account: string,
   change: 'purged' | 'quotaChanged',
 ): Promise<void> {
-  if (!supports(cluster.registry.level, 'accountEvents')) return;
   await cluster.propose({ type: 'noteAccountChange', account, change }).catch((error: unknown) => {
     // The change has taken effect, so a lost event must not fail its request.
     if (!(error instanceof ArchipelagoError)) throw error;

@@ -8,7 +8,6 @@ import {
   type IssuedKey,
   type MemberDescription,
   pause,
-  requireFeature,
   TokenBucket,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -100,7 +99,7 @@ export class TenantCredentials implements objects.CredentialService {
     const actor = by && this.actorOf(by);
     if (by !== null) this.refuseDuringRecovery();
     if (by !== null) await this.awaitTurn(`${account}/resets`);
-    const { key, keyHash } = await prepareKey(supplied, registry.level);
+    const { key, keyHash } = await prepareKey(supplied);
     const createdAtMs = Math.floor(clock.wallMs());
     const previous = registry.user(account, name);
     await this.cluster.propose({ type: 'resetAccountKeys', account, name, by: actor, keyHash, createdAtMs });
@@ -119,7 +118,6 @@ export class TenantCredentials implements objects.CredentialService {
   /** Returns the S3 secret. */
   private async prepare(): Promise<string> {
     await this.cluster.barrier();
-    requireFeature(this.cluster.registry.level, 'namedKeys', 'this change of keys');
     return ensureS3Secret(this.cluster);
   }
 

@@ -1,6 +1,6 @@
 /** Finds the user of a person at sign-in, and creates an account at the first one (ADR 60 and 67). */
 import { randomInt } from 'node:crypto';
-import { ArchipelagoError, type PersonLabel, SerialQueue, supports } from '../../base/index.ts';
+import { ArchipelagoError, type PersonLabel, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type IndexCaller,
@@ -56,10 +56,7 @@ export class Enrollment {
   async findUser({ person, quota, label, newUser }: PersonQuery): Promise<PersonResult> {
     const { registry } = this.cluster;
     await this.cluster.barrier();
-    if (!supports(registry.level, 'singleSignOn')) return 'needs-upgrade';
     if (quota !== null && registry.linkedUser(person) === null) {
-      // The purge of a 0.6.0 node does not block the name, and would delete the new account's data and quota.
-      if (newUser && !supports(registry.level, 'projectAccounts')) return 'needs-upgrade';
       // The person's account may still return, and an empty one would take its link.
       if (mayLackUsers(registry) || (newUser && awaitsProjects(registry))) return 'recovering';
       await this.creations.run(() => (newUser ? this.createNamed(person, quota, newUser) : this.create(person, quota)));
@@ -67,7 +64,7 @@ export class Enrollment {
     const user = registry.linkedUser(person);
     if (user === null) return 'not-linked';
     if (isBlocked(user, () => registry.usersOf(user.account))) return 'suspended';
-    if (label !== undefined && supports(registry.level, 'people')) await this.recordLabel(user, label);
+    if (label !== undefined) await this.recordLabel(user, label);
     return { account: user.account, name: user.name, linkId: user.sso!.id };
   }
 
@@ -104,7 +101,7 @@ export class Enrollment {
     if (registry.linkedUser(person) !== null) return;
     if (registry.account(account) === null && (await removal.isVacant(account))) {
       await removal.prepareVacant(account);
-      await ensureQuota(whileVacant(registry, files), account, quota);
+      await ensureQuota(whileVacant(files), account, quota);
       const link = newLink(person, cluster.clock);
       const command = { type: 'enrollUser', account, name, link, tokenSecret: newSecret() } as const;
       const user = await cluster.propose(command).catch((error) => {

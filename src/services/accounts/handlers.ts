@@ -5,7 +5,7 @@
 
 import type { AccountView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, type Clock, supports, withTimeout } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, type Clock, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation } from '../../cluster/revocations.ts';
 import { type IndexCaller, quotaStatus } from '../../objects/control-process.ts';
@@ -21,8 +21,6 @@ import { type UserOptions, userHandlers } from './users.ts';
 
 /** How long `listAccounts` waits for the object index. */
 const USAGE_TIMEOUT_MS = 3_000;
-/** Concurrent lookups below feature level 4, where the index cannot list its accounts. */
-const LOOKUPS_IN_FLIGHT = 64;
 const NO_USAGE = {
   containers: 0,
   objects: 0,
@@ -64,7 +62,7 @@ export function accountHandlers(cluster: ClusterAccess, options: AccountOptions)
 }
 
 export interface AccountListOptions {
-  readonly registry: Pick<Registry, 'level' | 'table' | 'users' | 'indexes'>;
+  readonly registry: Pick<Registry, 'table' | 'users' | 'indexes'>;
   readonly files: IndexCaller;
   readonly clock: Clock;
 }
@@ -105,9 +103,7 @@ export class AccountList {
   private async usageWithin(timeoutMs: number): Promise<Map<string, Usage> | null> {
     // A request would create the index.
     if (this.options.registry.table() === null) return new Map();
-    this.reading ??= (
-      supports(this.options.registry.level, 'accountUsage') ? this.readAll() : this.readKnown()
-    ).finally(() => {
+    this.reading ??= this.readAll().finally(() => {
       this.reading = null;
     });
     const { reading } = this;
@@ -129,19 +125,6 @@ export class AccountList {
       if (page.next === null) return usage;
       after = page.next;
     }
-  }
-
-  private async readKnown(): Promise<Map<string, Usage>> {
-    const { users, volumes } = this.registryCounts();
-    const names = [...new Set([...users.keys(), ...volumes.keys()])];
-    const usage = new Map<string, Usage>();
-    const read = async (account: string) => {
-      const record = (await this.options.files('look', { account, container: null, name: null })).account;
-      const { containers, objects, bytes } = record ?? NO_USAGE;
-      usage.set(account, { ...NO_USAGE, containers, objects, bytes, unpackedBytes: null, ...quotaStatus(record) });
-    };
-    while (names.length > 0) await Promise.all(names.splice(0, LOOKUPS_IN_FLIGHT).map(read));
-    return usage;
   }
 }
 

@@ -3,7 +3,6 @@
 import type { IndexCheckView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Job, type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, FEATURES, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { NO_INDEX_REPORT } from '../../objects/control-process.ts';
@@ -52,7 +51,6 @@ export function indexHandlers(cluster: ClusterAccess) {
           if (record === null) return NO_INDEX_REPORT;
           const owner = cluster.ownerOf(record);
           current.owner = owner;
-          if (owner !== cluster.node && !supports(cluster.registry.level, 'indexRepair')) throw onlyAtOwner(owner);
           return runTask(job, {
             clock: cluster.clock,
             start: (task) => cluster.atNode(owner, 'repairIndex', { record, ...task }, undefined, job.signal),
@@ -74,12 +72,4 @@ export function indexHandlers(cluster: ClusterAccess) {
     repairObjects: ({ body }) => (body.acceptLoss ? startRepair() : startCheck()),
     objectsProgress: () => progressAt(repair?.owner ?? cluster.node),
   } satisfies Partial<AdminHandlers>;
-}
-
-function onlyAtOwner(owner: string): ArchipelagoError {
-  return new ArchipelagoError(
-    'conflict',
-    `node ${owner} owns the object index, and below feature level ${FEATURES.indexRepair} only the owner can repair it`,
-    { hint: `update node ${owner} and run the command there, or run \`archipelago cluster upgrade --finish\` first` },
-  );
 }

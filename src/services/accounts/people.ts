@@ -6,7 +6,6 @@ import {
   foldAddress,
   type PersonLabel,
   personNameOf,
-  requireFeature,
   TokenBucket,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -58,7 +57,6 @@ export class People implements PeopleService {
       throw new ArchipelagoError('forbidden', 'sharing by e-mail address is turned off', { hint: ASK_FOR_NAME });
     if (!this.admit('addresses', by.account)) return 'rate-limited';
     await cluster.barrier();
-    requireFeature(registry.level, 'people', 'sharing by e-mail address');
     // The address may have passed to another person in the lost history.
     if (mayLackUsers(registry))
       throw new ArchipelagoError('conflict', 'no address is looked up until a recovery has finished', {
@@ -86,7 +84,6 @@ export class People implements PeopleService {
     };
     const before = await read();
     if (change === null || before.includes(change.shareId) === change.isHidden) return before;
-    requireFeature(cluster.registry.level, 'people', 'hiding a share');
     if (!this.admit('hiding', by.account)) return 'rate-limited';
     await cluster.propose({ type: 'hideShare', account: by.account, name: by.user, ...change });
     return read();

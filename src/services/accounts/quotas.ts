@@ -1,7 +1,7 @@
 /** The handlers for account quotas, which are stored in the object index. */
 import type { QuotaView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type AccountRecord, type IndexCaller, quotaStatus } from '../../objects/control-process.ts';
 import { recordChange } from './changes.ts';
@@ -24,7 +24,6 @@ export function quotaHandlers(cluster: ClusterAccess, files: IndexCaller) {
     getQuota,
     async setQuota({ account, body: { bytes, objects } }) {
       await getQuota({ account });
-      requireFeature(cluster.registry.level, 'quotas', 'a quota');
       const quota = { ...(bytes !== undefined && { bytes }), ...(objects !== undefined && { objects }) };
       await files('changeAccount', { account, headers: {}, quota });
       await recordChange(cluster, account, 'quotaChanged');

@@ -4,7 +4,7 @@
  */
 
 import type { PurgeView } from '../../api/admin.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, pause, plural, retryUntil, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, pause, plural, retryUntil } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type AccountRecord,
@@ -36,7 +36,7 @@ export class AccountRemoval {
 
   constructor(cluster: ClusterAccess, files: IndexCaller) {
     this.cluster = cluster;
-    this.files = whileVacant(cluster.registry, files);
+    this.files = whileVacant(files);
     this.shares = new AccountShares(cluster.registry, files);
   }
 
@@ -162,7 +162,6 @@ export class AccountRemoval {
   /** Gives the name an id unless it has one. */
   private async blockEnrollment(account: string): Promise<AccountId | null> {
     const { cluster } = this;
-    if (!supports(cluster.registry.level, 'singleSignOn')) return null;
     await identifyAccounts(cluster, [account]);
     return cluster.registry.account(account);
   }
@@ -182,13 +181,12 @@ export class AccountRemoval {
 
   private async refuseLocked(account: string): Promise<void> {
     const { registry } = this.cluster;
-    if (supports(registry.level, 'objectLock') && registry.table() !== null)
-      await refuseLocked(this.files, account, this.containerNames(account));
+    if (registry.table() !== null) await refuseLocked(this.files, account, this.containerNames(account));
   }
 
   /** Otherwise a hashmap of the next user could name the blocks of deleted objects. */
   private async endTenancy(account: string): Promise<void> {
-    if (supports(this.cluster.registry.level, 'hashmaps')) await this.files('endTenancy', { account });
+    await this.files('endTenancy', { account });
   }
 
   private async unlabelVolumes(account: string): Promise<number> {

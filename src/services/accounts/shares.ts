@@ -1,17 +1,16 @@
 /** Revokes the shares of a name whose holder changes, so that a new account or user inherits no access. */
 
-import { supports } from '../../base/index.ts';
 import { GROUP_HEADER, type IndexCaller } from '../../objects/control-process.ts';
 import type { Registry } from '../../registry/index.ts';
 import { whileVacant } from './vacancy.ts';
 
 export class AccountShares {
-  private readonly registry: Pick<Registry, 'level' | 'table'>;
+  private readonly registry: Pick<Registry, 'table'>;
   private readonly files: IndexCaller;
 
-  constructor(registry: Pick<Registry, 'level' | 'table'>, files: IndexCaller) {
+  constructor(registry: Pick<Registry, 'table'>, files: IndexCaller) {
     this.registry = registry;
-    this.files = whileVacant(registry, files);
+    this.files = whileVacant(files);
   }
 
   /** Removes a user, or with null an account and all its users, from all shares and groups. */
@@ -31,6 +30,6 @@ export class AccountShares {
 
   /** A request would create the index. */
   private get mayExist(): boolean {
-    return supports(this.registry.level, 'sharing') && this.registry.table() !== null;
+    return this.registry.table() !== null;
   }
 }

@@ -1,7 +1,7 @@
 /** The handlers with which the operator links users to people at an OpenID Connect provider. */
 import { randomBytes } from 'node:crypto';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, type Clock, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Person } from '../../objects/index.ts';
 import { endAccess, findUser, type UserOptions, userView } from './users.ts';
@@ -16,7 +16,6 @@ export function ssoHandlers(cluster: ClusterAccess, options: UserOptions) {
   return {
     async linkUser({ account, user: name, body }) {
       await cluster.barrier();
-      requireFeature(cluster.registry.level, 'singleSignOn', 'single sign-on');
       const issuer = body.issuer ?? options.config.files?.oidc?.issuer;
       if (issuer === undefined)
         throw new ArchipelagoError('invalid-argument', 'this node has no `files.oidc.issuer`', {

@@ -1,6 +1,5 @@
 /** The handlers that suspend and resume users. `registry/accounts/suspensions.ts` has the rules. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { requireFeature } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { isAccountOpen, isSuspended, type User } from '../../registry/index.ts';
 import { endAccess, findUser, type UserOptions, userView } from './users.ts';
@@ -17,7 +16,6 @@ export function suspensionHandlers(cluster: ClusterAccess, options: UserOptions)
   return {
     async suspendUser({ account, user: name }) {
       await findUser(cluster, account, name);
-      requireFeature(registry.level, 'userSuspension', 'the suspension of a user');
       const user = await cluster.propose({ type: 'suspendUser', account, name, atMs: now() });
       return endAccess(cluster, options, viewOf(user));
     },

@@ -4,7 +4,7 @@ import type { KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import type { GatewayProbe } from '../../api/probes.ts';
 import { gatewayWarning } from '../../api/text/gateway-warning.ts';
-import { ArchipelagoError, pause, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError, pause } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import { filesUrl, gatewayUrl } from '../../daemon/announced.ts';
@@ -62,9 +62,9 @@ export function userHandlers(
   /** Nothing that can fail follows `commit`, because the key cannot be shown again. */
   async function issueKey(key: string, commit: () => Promise<User>): Promise<KeyView> {
     await cluster.barrier();
-    const secret = supports(registry.level, 's3') ? await ensureS3Secret(cluster) : null;
+    const secret = await ensureS3Secret(cluster);
     const user = await commit();
-    return { ...userView(user), key, ...urls(), ...(secret !== null && { s3: s3View(secret, user) }) };
+    return { ...userView(user), key, ...urls(), s3: s3View(secret, user) };
   }
   async function finishRotation({ rotated }: { rotated: boolean }) {
     if (!rotated) return { rotated };
@@ -82,7 +82,7 @@ export function userHandlers(
       if (operator && member)
         throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
       const role = operator ? 'operator' : member ? 'member' : 'owner';
-      const { key, keyHash } = await prepareKey(body.key, registry.level);
+      const { key, keyHash } = await prepareKey(body.key);
       const view = await issueKey(key, async () => {
         const identity = registry.account(account);
         // Without `reuse`, the registry refuses the user of a reserved account.
@@ -98,7 +98,7 @@ export function userHandlers(
       return { ...view, ...(warning && { warnings: [warning] }) };
     },
     async changeKey({ account, user: name, body }) {
-      const { key, keyHash } = await prepareKey(body.key, registry.level);
+      const { key, keyHash } = await prepareKey(body.key);
       const commit = () => cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() });
       return endAccess(cluster, options, await issueKey(key, commit));
     },
@@ -172,7 +172,6 @@ function findAdmin(users: readonly User[], account: string, wanted: string | und
 
 async function setS3Secret(cluster: ClusterAccess, replace: boolean) {
   await cluster.barrier();
-  requireFeature(cluster.registry.level, 's3', 'S3');
   return cluster.propose({ type: 'setS3Secret', secret: newSecret(), replace });
 }
 
@@ -190,17 +189,14 @@ async function addToRestored(cluster: ClusterAccess, accountId: string, user: Us
 }
 
 /** Validates and hashes a key. Generates one if `supplied` is null. */
-export async function prepareKey(supplied: string | null, level: number): Promise<{ key: string; keyHash: string }> {
+export async function prepareKey(supplied: string | null): Promise<{ key: string; keyHash: string }> {
   if (supplied !== null && UNUSABLE_KEY.test(supplied)) {
     const message = 'the key has a line break, a control character or outer white space, which X-Auth-Key cannot carry';
     const hint = 'use one line of text without white space at its ends';
     throw new ArchipelagoError('invalid-argument', message, { hint });
   }
   const key = supplied ?? newKey();
-  return {
-    key,
-    keyHash: supplied === null && supports(level, 'fastKeyHashes') ? hashGeneratedKey(key) : await hashKey(key),
-  };
+  return { key, keyHash: supplied === null ? hashGeneratedKey(key) : await hashKey(key) };
 }
 
 export const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');

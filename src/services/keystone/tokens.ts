@@ -75,7 +75,6 @@ export class KeystoneTokens implements core.ProjectTokens {
       );
     }
     const result = await enrollments.get(projectId);
-    if (result === 'needs-upgrade') throw new core.ObjectError(result);
     if (result === 'recovering') throw new core.TokenRefusal('unavailable', RECOVERING);
   }
 }

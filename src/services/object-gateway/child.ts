@@ -1,7 +1,7 @@
 /** Supervises one process of the object gateway, and serves its queries. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { type ArchipelagoError, type Clock, type Log, supports } from '../../base/index.ts';
+import type { ArchipelagoError, Clock, Log } from '../../base/index.ts';
 import { type GatewayControlMethods, type GatewayMethods, OBJECT_GATEWAY } from '../../cluster/objects-methods.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { OBJECT_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../../daemon/flags.ts';
@@ -110,7 +110,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
 
   registryChanged(change: RegistryChange): void {
     if (change.kind === 'damage') this.notified?.notify('damageChanged', change);
-    if (change.kind === 'reset' || change.kind === 'level' || (change.kind === 'eviction' && change.isTotal))
+    if (change.kind === 'reset' || (change.kind === 'eviction' && change.isTotal))
       this.notified?.notify('damageEntries', { entries: this.options.registry.damageEntries() });
   }
 
@@ -142,11 +142,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     readiness: () => this.group!.readiness.problem(),
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     changeDamage: (command) => this.group!.changeDamage(command),
-    level: async ({ feature }) => {
-      const { registry, barrier } = this.options;
-      if (feature !== undefined && !supports(registry.level, feature)) await barrier();
-      return registry.level;
-    },
+    level: () => this.options.registry.level,
     hasUsers: async ({ account, forTemporaryUrl }) => hasActiveUsers(await this.current(), account, forTemporaryUrl),
     tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account, after }) => snapshotPage(await this.current(), account, after),

@@ -60,7 +60,6 @@ export class Site extends DamagedIndex {
     blockStore: this.cluster.store,
     pageCache: new PageCache(),
     index: objectCalls(this.call),
-    supports: async () => true,
     names: new GatewayGenerations(this.call, this.cluster.clock, silentLog),
     clock: this.cluster.clock,
     uploadBytes: 64 * MIB,
@@ -120,7 +119,7 @@ export class Site extends DamagedIndex {
   }
 
   delete(path: string) {
-    return this.call('remove', { ...keyOf(path), upload: '', conditions: {} });
+    return this.call('remove', { ...keyOf(path), conditions: {} });
   }
 
   look(path: string) {

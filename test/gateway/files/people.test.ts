@@ -9,8 +9,8 @@ const BEN = { name: 'Ben Okafor', address: 'ben@example.org' };
 const NO_LABEL = { name: null, address: null };
 const verified = (email: string, name = BEN.name) => ({ name, email, email_verified: true });
 
-async function withPeople(shareByAddress = true, level?: number) {
-  const nodes = await setUp({ shareByAddress }, level === undefined ? {} : { level });
+async function withPeople(shareByAddress = true) {
+  const nodes = await setUp({ shareByAddress });
   const { provider, call } = nodes;
   const signIn = (subject: string, claims: object) => {
     provider.people.set(subject, claims);
@@ -87,17 +87,6 @@ describe('a label', () => {
     expect([await label('demo:anna', stranger), await label(ben.account, stranger)]).toEqual([undefined, BEN]);
     await addUser('demo:second');
     expect(await label('demo')).toBeUndefined();
-  });
-
-  it('has no address from level 6, where nothing new is stored', async () => {
-    const { signIn, label, find, ben, access, registry } = await withPeople(true, 6);
-    expect(registry.user(ben.account, 'admin')!.sso).toMatchObject({ displayName: BEN.address });
-    const addresses = { peerId: 'peer', controlAddresses: [], dataAddresses: [] };
-    await access.propose({ type: 'startNode', name: 'n1', ...addresses, version: '0.7.0' });
-    await access.propose({ type: 'raiseLevel', level: 7 });
-    expect([await label(ben.account), await find(BEN.address)]).toEqual([NO_LABEL, 'not-found']);
-    await signIn('ben', verified(BEN.address));
-    expect(await find(BEN.address)).toMatchObject(BEN);
   });
 });
 

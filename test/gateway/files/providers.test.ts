@@ -181,7 +181,7 @@ describe('the network', () => {
     expect([await signIn('x'), state.requests]).toMatchObject([SESSION, 0]);
   });
 
-  it('connects directly, as 0.6.0 did, if the proxy is only for other servers', async () => {
+  it('connects directly if the proxy is only for other servers', async () => {
     const { state, url } = await startProxy();
     state.refuses = true;
     for (const http_proxy of [url, 'socks5://127.0.0.1:1'])

@@ -128,19 +128,16 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     expect(await bobsFiles()).toEqual([]);
   });
 
-  it.each([
-    ['a share below level 7', 6, 'box/own/?update', { 'x-object-sharing': 'read=other' }, 'a place that is shared'],
-    ['an ACL', 7, 'box', { 'x-container-read': 'other' }, 'The whole bucket can be viewed by other.'],
-  ])('asks before %s opens a restored file', async (_, level, path, headers, text) => {
-    const site = await startSite(level);
+  it('asks before an ACL opens a restored file', async () => {
+    const site = await startSite();
     await site.store({ 'own/diary': '1', 'own/plan': '2' });
     await site.request('POST', 'box?trash=set&retention=86400');
     await site.request('DELETE', 'box/own/diary');
-    await site.request('POST', path, '', headers);
+    await site.request('POST', 'box', '', { 'x-container-read': 'other' });
     const page = await site.open(browser(), { route: '#/trash' });
     await press(page, 'Restore diary');
-    await see(page.getByRole('dialog'), text);
-    await inspect(page, `readers-restore-${level}`);
+    await see(page.getByRole('dialog'), 'The whole bucket can be viewed by other.');
+    await inspect(page, 'readers-restore');
     expect(await site.names()).toEqual(['own/plan']);
     await page.getByRole('dialog').getByRole('button', { name: 'Restore' }).click();
     await see(page, 'Restored “diary”');

@@ -1,4 +1,5 @@
 /** Two nodes with single sign-on against the real `oidc-provider`. A sign-in starts at one, and finishes at the other. */
+
 import { vi } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import type { ProviderOptions } from '../../../src/gateway/files/oidc/provider.ts';
@@ -8,23 +9,24 @@ import { FilesSite } from '../../../src/gateway/files/site.ts';
 import { Enrollment } from '../../../src/services/accounts/enrollment.ts';
 import { newAccountCluster } from '../../services/accounts/account-cluster.ts';
 import { startProvider } from '../../support/oidc-provider.ts';
+import { OIDC_DEFAULTS } from './oidc-defaults.ts';
 
 export const ORIGIN = 'http://127.0.0.1:1';
 const GATEWAY = { scheme: 'http', host: '127.0.0.1', port: 2, publicUrl: null };
 export const NEW_ACCOUNTS = { claim: 'groups', value: 'staff', quotaBytes: 10, quotaObjects: 5 };
 export const ANNA = { account: 'demo', user: 'anna' };
 
-interface Surroundings extends Pick<ProviderOptions, 'env' | 'transport'> {
-  readonly level?: number;
-}
+interface Surroundings extends Pick<ProviderOptions, 'env' | 'transport'> {}
 
-export async function setUp(changes: Partial<OidcSettings> = {}, { level, ...network }: Surroundings = {}) {
+export async function setUp(changes: Partial<OidcSettings> = {}, network: Surroundings = {}) {
   const provider = await startProvider();
-  const cluster = await newAccountCluster(level, { addressIssuer: changes.shareByAddress ? provider.issuer : null });
+  const cluster = await newAccountCluster(undefined, {
+    addressIssuer: changes.shareByAddress ? provider.issuer : null,
+  });
   const { authentication, clock, swift, admin } = cluster;
   provider.register(`${ORIGIN}/`);
   const client = { issuer: provider.issuer, clientId: 'public', clientSecretFile: null, scopes: ['profile', 'email'] };
-  const settings = { ...client, label: 'Example', newAccounts: NEW_ACCOUNTS, ...changes };
+  const settings = { ...client, ...OIDC_DEFAULTS, label: 'Example', newAccounts: NEW_ACCOUNTS, ...changes };
   const log = { ...silentLog, warn: vi.fn() };
   const signOns = [0, 1].map(() => {
     const enrollment = new Enrollment(cluster.access, cluster.files);

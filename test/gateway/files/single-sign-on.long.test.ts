@@ -1,4 +1,5 @@
 /** The states of the sign-in page with single sign-on, in Chromium. */
+
 import { expect, it, onTestFinished } from 'vitest';
 import { silentLog as log } from '../../../src/base/index.ts';
 import { SingleSignOn } from '../../../src/gateway/files/oidc/routes.ts';
@@ -9,6 +10,7 @@ import { inspect } from '../../e2e/support/files-page.ts';
 import { startProvider } from '../../support/oidc-provider.ts';
 import { requireTools } from '../../support/tools.ts';
 import { press, see, snippetOf } from './controls.ts';
+import { OIDC_DEFAULTS } from './oidc-defaults.ts';
 import { startSite } from './site.ts';
 
 const host = '127.0.0.1';
@@ -18,7 +20,7 @@ async function startSignOnSite() {
   const { swift, authentication, clock, credentials } = cluster;
   const client = { issuer: provider.issuer, clientId: 'public', clientSecretFile: null, scopes: ['profile', 'email'] };
   const newAccounts = { claim: 'groups', value: 'staff', quotaBytes: 2 ** 30, quotaObjects: 1000 };
-  const settings = { ...client, label: 'Example ID', newAccounts };
+  const settings = { ...client, ...OIDC_DEFAULTS, label: 'Example ID', newAccounts };
   const findUser = credentials.findLinkedUser.bind(credentials);
   const signOn = new SingleSignOn({ settings, authentication, findUser, clock, log });
   const handler = new FilesSite({

@@ -143,12 +143,6 @@ it('refuses an ID token with a wrong signature', async () => {
   expect(log.warn.mock.lastCall![0].detail).toContain('signature');
 });
 
-it('needs feature level 6', async () => {
-  const { signIn, link } = await setUp({}, { level: 5 });
-  expect(await signIn('x')).toBe('needs-upgrade');
-  await expect(link('x')).rejects.toThrow(/level 6/);
-});
-
 it.each([
   ['realm.roles', 'files', true],
   ['https://example.org/staff', 'true', true],

@@ -41,8 +41,8 @@ async function listen(handler: ObjectServerOptions['handler']): Promise<number> 
 }
 
 /** Users: the account admins `demo:anna` and `other:bob`, the member `demo:carl`, the superuser `ops:root`. */
-export async function startSite(level?: number) {
-  const cluster = await newAccountCluster(level, { servesSnapshots: true });
+export async function startSite() {
+  const cluster = await newAccountCluster(undefined, { servesSnapshots: true });
   const { clock, swift, admin } = cluster;
   // The clock follows the browser's, and a test can advance it further.
   let lastMs = Date.now();

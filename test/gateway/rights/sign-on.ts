@@ -1,9 +1,11 @@
 /** The files listener of the rights matrix, with single sign-on against the real `oidc-provider`. */
+
 import { type Clock, silentLog } from '../../../src/base/index.ts';
 import { SingleSignOn } from '../../../src/gateway/files/oidc/routes.ts';
 import { FilesSite } from '../../../src/gateway/files/site.ts';
 import type { HttpRequest, HttpResponse, ProtocolHandler } from '../../../src/gateway/object-http/exchange.ts';
 import type { PersonQuery, PersonResult } from '../../../src/objects/index.ts';
+import { OIDC_DEFAULTS } from '../files/oidc-defaults.ts';
 import type { Users } from '../swift/users.ts';
 
 export const SIGN_ON_PREFIX = '/v1/oidc/';
@@ -49,7 +51,7 @@ export class SignOnSite {
 async function startSite(users: Users, clock: Clock, swift: ProtocolHandler) {
   const provider = await (await import('../../support/oidc-provider.ts')).startProvider();
   provider.register(`${ORIGIN}/`);
-  const client = { issuer: provider.issuer, clientId: 'public', clientSecretFile: null, scopes: [] };
+  const client = { issuer: provider.issuer, clientId: 'public', clientSecretFile: null, scopes: [], ...OIDC_DEFAULTS };
   async function findUser({ person }: PersonQuery): Promise<PersonResult> {
     const [account = '', name = ''] = person.subject.split(':');
     const linkId = (await users.user(account, name))?.user.sso?.id;

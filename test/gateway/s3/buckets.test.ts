@@ -76,12 +76,6 @@ describe('a bucket name', () => {
     expect(await statusOf(world, 'anonymous', 'GET /bucket/key')).toBe(200);
   });
 
-  it('is not claimed below feature level 4', async () => {
-    const world = await s3World(undefined, { supports: async () => false });
-    expect(await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers: OPEN })).toMatchObject({ status: 204 });
-    expect(keysOf(world, /^b/)).toEqual([]);
-  });
-
   it("costs an owner no index call, and a stale answer never leads to another tenant's bucket", async () => {
     const clock = new ManualClock();
     clock.advance(Date.now());

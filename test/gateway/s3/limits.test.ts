@@ -1,11 +1,17 @@
 /** The limits on what a tenant creates, and on what a gateway reads. */
-import { describe, expect, it } from 'vitest';
+
+import { describe, expect, it, vi } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { ROUTES } from '../../../src/gateway/s3/routes.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
+import { bareEntry } from '../../../src/objects/codec.ts';
+import { snapshotKey } from '../../../src/objects/core/keys.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../../src/objects/core/limits.ts';
+import { addToCount } from '../../../src/objects/index/account-counts.ts';
+import { countUploads, uploadKeys } from '../../../src/objects/index/multipart/upload-steps.ts';
 import { type AccountLimits, quotaStatus } from '../../../src/objects/index.ts';
+import { uploadEntry, uploadKey } from '../../../src/objects/multipart/records.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { settle, TestClock } from '../../objects/support.ts';
 import { openEncryptedMemoryStore } from '../../support/encrypted-store.ts';
@@ -15,11 +21,11 @@ import { type S3World, s3World } from './world.ts';
 const DAY_MS = 24 * 3_600_000;
 const DELETE = '<Delete><Object><Key>in/a</Key></Object></Delete>';
 
-async function prepare(limits: Partial<AccountLimits> = {}, level = () => 5) {
+async function prepare(limits: Partial<AccountLimits> = {}) {
   const [clock, snapshots] = [new TestClock(), new SnapshotsInMemory()];
   // Requests are signed with the real time.
   clock.advance(Date.now() - clock.wallMs());
-  const parts = { limits: { ...DEFAULT_ACCOUNT_LIMITS, ...limits }, level, snapshots: snapshots.of(1) };
+  const parts = { limits: { ...DEFAULT_ACCOUNT_LIMITS, ...limits }, snapshots: snapshots.of(1) };
   const world = await s3World(clock, parts);
   const record = async () => (await world.objects.look({ account: 'demo', container: null, name: null })).account;
   return {
@@ -62,13 +68,20 @@ describe('open multipart uploads', () => {
     ]);
   });
 
-  it('have a limit, whose count ignores the end of an upload from feature level 4', async () => {
-    let level = 4;
-    const world = await prepare({ openUploads: 1 }, () => level);
+  it('have a limit, whose count ignores the end of an old, uncounted upload', async () => {
+    const world = await prepare({ openUploads: 1 });
     await raw(world, 'anna', 'PUT /second');
+    vi.spyOn(world.objects, 'createUpload').mockImplementationOnce(({ settings, ...key }) =>
+      world.objects.steps.run(null, uploadKeys(key), (step) => {
+        const { clock } = world.objects;
+        const record = { settings, createdAtMs: clock.wallMs(), touchedAtMs: clock.wallMs(), bytes: 0, revision: 0 };
+        step.put(uploadEntry(uploadKey(key), record));
+        countUploads(step, clock, key, null, record);
+        return null;
+      }),
+    );
     const old = await world.start('/bucket/old');
     expect([await world.start('/bucket/b'), await world.used()]).toEqual(['QuotaExceeded', 0]);
-    level = 5;
     const upload = await world.start('/second/a');
     const used = await world.used();
     await raw(world, 'anna', `DELETE ${old}`);
@@ -103,14 +116,17 @@ it('limits the containers of an account in both protocols', async () => {
   expect(await statusOf(world, 'anna', 'PUT /third')).toBe(200);
 });
 
-it('limits the hidden snapshots from feature level 5, including those of overwritten copies', async () => {
-  let level = 4;
-  const { objects, snapshots, maintain, record } = await prepare({ hiddenSnapshots: 2 }, () => level);
+it('limits the hidden snapshots, including those of overwritten copies', async () => {
+  const { objects, snapshots, maintain, record } = await prepare({ hiddenSnapshots: 2 });
   const target = { account: 'demo', container: 'bucket', name: 'a', generation: 1 as Generation };
   const fields = { conditions: {}, headers: {}, deleteAt: null, contentType: 'a/b', snapshotId: snapshots.add(1) };
   const copy = (upload: string) => objects.copySnapshot({ ...target, ...fields, upload });
   await copy('old');
-  level = 5;
+  // An old reference names no account, and is not counted.
+  await objects.steps.run(null, [], (step) => {
+    step.put(bareEntry(snapshotKey([...snapshots.present.keys()].at(-1)!)));
+    addToCount(step, 'demo', 'hiddenSnapshots', -1);
+  });
   for (const upload of 'ab') expect(await copy(upload)).toHaveProperty('etag');
   expect([await copy('c'), snapshots.present.size]).toEqual([{ refused: 'snapshot-limit' }, 4]);
   await maintain(DAY_MS);

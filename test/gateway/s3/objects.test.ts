@@ -4,7 +4,6 @@ import { Agent } from 'node:http';
 import { Readable } from 'node:stream';
 import * as sdk from '@aws-sdk/client-s3';
 import { Upload } from '@aws-sdk/lib-storage';
-import { getSignedUrl } from '@aws-sdk/s3-request-presigner';
 import { describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { DOMAIN, failure, type S3World, s3World } from './world.ts';
@@ -234,12 +233,5 @@ describe('a request that is not implemented', () => {
       expect((await fetch(`${world.endpoint}/bucket/a?invented=1`, { method })).status).toBe(501);
     expect(await read(world, 'a')).toBe('kept');
     await put(world, 'a', 'new', { StorageClass: 'STANDARD' });
-  });
-
-  it('includes all of S3 below feature level 4', async () => {
-    const world = await s3World(systemClock, { supports: async () => false });
-    const url = await getSignedUrl(world.anna, new sdk.GetObjectCommand({ Bucket, Key: 'a' }));
-    const response = await fetch(url);
-    expect([response.status, await response.text()]).toEqual([501, expect.stringContaining('upgrade --finish')]);
   });
 });

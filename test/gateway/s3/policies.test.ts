@@ -293,12 +293,10 @@ describe('a Deny', () => {
   it.each([
     ['POST ?bulk-delete', { body: 'bucket/folder/kept' }],
     ['DELETE bucket/folder?delimiter=/', {}],
-  ])('stops %s after a recovery to level 3', async (line, more) => {
-    let isAtLevel4 = true;
-    const world = await s3World(undefined, { supports: async () => isAtLevel4 });
+  ])('stops %s', async (line, more) => {
+    const world = await s3World();
     await store(world, 'folder/kept');
     await setPolicy(world, deny('*', 'DeleteObject', 'bucket/folder/kept'));
-    isAtLevel4 = false;
     await swift(world, 'anna', line, more);
     expect((await swift(world, 'anna', 'GET bucket')).body.toString()).toBe('folder/kept\n');
   });

@@ -4,7 +4,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
 import { DUMMY_HASH, hashKey, newKey, verifyKey } from '../../../src/objects/auth/keys.ts';
-import { signToken } from '../../../src/objects/auth/tokens.ts';
+import { readToken, signToken } from '../../../src/objects/auth/tokens.ts';
 import { longOnly } from '../../support/long-only.ts';
 import type { RequestHeaders } from './client.ts';
 import { TOKEN_SECRET, Users } from './users.ts';
@@ -141,7 +141,8 @@ describe('a token', () => {
       await statusWith(anna);
       return lookups.mock.calls.length === 0;
     };
-    const claims = { account: 'demo', user: 'anna', expiresAtMs: clock.wallMs() + DAY_MS, keySign: null };
+    const { keySign } = readToken(TOKEN_SECRET, String(anna['x-auth-token']), clock.wallMs())!;
+    const claims = { account: 'demo', user: 'anna', expiresAtMs: clock.wallMs() + DAY_MS, keySign };
     expect(await isCached()).toBe(false);
     for (let count = 0; count < 20_000; count++) await users.authentication.identify(`invalid ${count}`);
     expect(await isCached()).toBe(true);
@@ -176,7 +177,7 @@ describe('a token', () => {
       user: 'anna',
       issuedAtMs: clock.wallMs(),
       expiresAtMs: clock.wallMs() + DAY_MS,
-      keySign: null,
+      keySign: '',
     };
     for (const secret of [TOKEN_SECRET, ''])
       expect(await statusWith({ 'x-auth-token': signToken(secret, claims) })).toBe(401);

@@ -4,7 +4,7 @@
  * Temporary URLs have their own file.
  */
 import { describe, expect, it } from 'vitest';
-import { signToken } from '../../../src/objects/auth/tokens.ts';
+import { fingerprintKey, signToken } from '../../../src/objects/auth/tokens.ts';
 import type { Request, RequestHeaders } from './client.ts';
 import {
   type Acl,
@@ -303,15 +303,15 @@ async function credentialsIn({ users, clock }: Tenants): Promise<Map<Principal, 
   users.set('demo:changed', 'owner', 'another key');
   credentials.set('token of a removed user', await users.add('demo:removed', 'owner'));
   users.remove('demo:removed');
+  for (const user of USERS) credentials.set(user, await users.add(user, ROLES[user]));
   const claims = {
     account: 'demo',
     user: 'anna',
     issuedAtMs: clock.wallMs(),
     expiresAtMs: clock.wallMs() + 60_000,
-    keySign: null,
+    keySign: fingerprintKey('cd'.repeat(32), (await users.user('demo', 'anna'))!.user.keyHash),
   };
   credentials.set('forged token', { 'x-auth-token': signToken('cd'.repeat(32), claims) });
-  for (const user of USERS) credentials.set(user, await users.add(user, ROLES[user]));
   for (const host of ANONYMOUS)
     credentials.set(host, host === 'anonymous' ? {} : { referer: `https://${host}:8443/page` });
   return credentials;

@@ -1,6 +1,6 @@
 /** Server-side copies: conditions, ranges and metadata, for each of the three ways in which the handler copies. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { type IndexCaller, IndexRequests, ObjectService } from '../../../src/objects/index.ts';
+import { ObjectService } from '../../../src/objects/index.ts';
 import type { RequestHeaders } from './client.ts';
 import { contentOf, newTenants, SNAPSHOT_CONTENT, type Tenants } from './tenants.ts';
 
@@ -157,25 +157,6 @@ describe.each([
     const { headers } = await get(IMAGE);
     expect(headers).toMatchObject({ ...posted, 'x-object-meta-copied': '1' });
     expect(headers).not.toHaveProperty('x-object-meta-old');
-  });
-
-  it('onto itself keeps a POST of the same second below feature level 4', async () => {
-    const original = ObjectService.prototype[call];
-    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementationOnce(async function (
-      this: ObjectService,
-      request: unknown,
-    ) {
-      tenants.clock.advance(1);
-      await post({ 'x-object-meta-posted': '1' });
-      const ask = async (name: string, sent: never) => {
-        expect(sent).not.toHaveProperty('inPlace');
-        return name === 'stamp' ? null : original.call(this, sent);
-      };
-      return new IndexRequests(ask as IndexCaller, tenants.clock, 'gateway').begin(call, request).send() as never;
-    });
-    onTestFinished(() => spy.mockRestore());
-    expect(await copyInPlace()).toBe(201);
-    expect((await get(IMAGE)).headers).toMatchObject({ 'x-object-meta-posted': '1' });
   });
 
   it('onto itself does not bring back an object that was deleted meanwhile', async () => {

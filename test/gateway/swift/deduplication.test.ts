@@ -15,7 +15,6 @@ for (const block of [0, 2, 3, 8]) LISTED.write(block === 0 ? 'first' : 'other', 
 let world: World;
 let clock: TestClock;
 let isOpen: boolean;
-let isAtLevel4: boolean;
 
 const request = (method: string, path: string, body?: Uint8Array, headers: RequestHeaders = {}) =>
   send(
@@ -59,8 +58,8 @@ function flipped(at: number): Buffer {
 }
 
 beforeEach(async () => {
-  [clock, isOpen, isAtLevel4] = [new TestClock(), true, true];
-  world = newWorld(clock, { isOpen: () => isOpen, supports: async () => isAtLevel4 });
+  [clock, isOpen] = [new TestClock(), true];
+  world = newWorld(clock, { isOpen: () => isOpen });
   await put('demo/box');
   await put('other/box', undefined, { 'x-container-write': 'demo' });
 });
@@ -142,14 +141,6 @@ describe('deduplication', () => {
     await expectContent('demo/box/a', DATA);
     await purgeTombstones();
     expect(keptBlocks()).toHaveLength(1);
-  });
-
-  it('stores nothing new below feature level 4, and that object stays readable', async () => {
-    isAtLevel4 = false;
-    for (const path of ['demo/box/a', 'demo/box/b']) await put(path, DATA);
-    expect([keptBlocks().length, keysOf('hlt')]).toEqual([2, []]);
-    isAtLevel4 = true;
-    await expectContent('demo/box/a', DATA);
   });
 });
 

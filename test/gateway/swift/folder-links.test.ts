@@ -177,9 +177,8 @@ describe('the expiry of a link', () => {
     await publish('b');
   });
 
-  it('is refused, and never dropped, if it is invalid or the level is too low', async () => {
-    const { publish, sharingKeys } = await newSharers(['a'], { level: () => 5 });
-    for (const value of ['folder', 'true; expires-after=1']) await expect(publish('a', value)).rejects.toThrow('501');
+  it('is refused, and never dropped, if it is invalid', async () => {
+    const { publish, sharingKeys } = await newSharers(['a']);
     for (const value of ['true; expires-after=0', 'true; expires=1', 'false; expires-after=1'])
       await expect(publish('a', value)).rejects.toThrow('400');
     expect(sharingKeys()).toEqual([]);

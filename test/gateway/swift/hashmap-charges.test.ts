@@ -1,8 +1,11 @@
 /** Who pays for an upload by hashmap, and until when. */
+
 import { describe, expect, it, vi } from 'vitest';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../../src/objects/core/limits.ts';
+import { addToCount } from '../../../src/objects/index/account-counts.ts';
 import { POSTED_MS } from '../../../src/objects/index/posted-blocks.ts';
 import { quotaStatus } from '../../../src/objects/index.ts';
+import { postedEntry, postedOf } from '../../../src/objects/posted-codec.ts';
 import { BLOCK, hashmapOf, hashOf, newPithos } from './pithos.ts';
 import type { WorldParts } from './world.ts';
 
@@ -139,16 +142,22 @@ describe('an upload by hashmap', () => {
     expect((await anna.post(long)).status).toBe(413);
   });
 
-  it('takes over the blocks that were posted at feature level 4', async () => {
-    let level = 4;
-    const { anna, used, count, record } = await prepare(null, { level: () => level });
+  it('takes over the blocks of an old upload, which has no record', async () => {
+    const { anna, used, count, record, objects, table } = await prepare(null);
     const hashmap = sparse(OLD, NEW);
     await anna.request('PUT', A, {}, data(50, 'replaced'));
+    vi.spyOn(objects, 'admitPending').mockResolvedValueOnce({ tag: '' });
+    vi.spyOn(objects, 'reserveBlocks').mockImplementationOnce((request) =>
+      objects.posted.reserve({ ...request, pending: request.upload }),
+    );
     await anna.putHashmap(A, hashmap);
     await anna.post(OLD);
+    const keys = table.entries.map(({ key }) => key).filter((key) => key[0] === 'n'.charCodeAt(0));
+    await objects.steps.run(null, keys, (step) => {
+      for (const key of keys) step.put(postedEntry(key, { ...postedOf(step.get(key))!, isLimited: false }));
+      addToCount(step, 'demo', 'postedHashes', -keys.length);
+    });
     expect([await used(), count('i'), (await record())?.postedHashes]).toEqual([110, 0, undefined]);
-    expect((await anna.request('DELETE', `${A}?hashmap`)).status).toBe(501);
-    level = 5;
     expect([await anna.putHashmap(A, hashmap), await used()]).toEqual([[hashOf(NEW)], 60]);
     await anna.post(NEW);
     expect([await anna.putHashmap(A, hashmap), await used()]).toEqual([201, 2 * BLOCK]);
@@ -200,8 +209,8 @@ describe('the charge of an upload ends', () => {
     expect([(await anna.post(NEW)).status, (await anna.post(last)).status, await used()]).toEqual([413, 413, 1]);
   });
 
-  it.each([4, 5])('for blocks that preceded a refused hashmap, at feature level %i', async (level) => {
-    const { anna, used } = await prepare(100, { level: () => level });
+  it('for blocks that preceded a refused hashmap', async () => {
+    const { anna, used } = await prepare(100);
     await anna.post(NEW);
     expect([await anna.putHashmap(A, sparse(NEW)), await used()]).toEqual([413, 0]);
   });
@@ -221,9 +230,9 @@ it('lists open uploads to owners, and an abort leaves the object', async () => {
   expect([(await anna.post(NEW)).status, await anna.upload(A, NEW)]).toEqual([403, 201]);
 });
 
-it.each([4, 5])('lets a member post only what it may store, at feature level %i', async (level) => {
-  const { anna, carl, used } = await prepare(200, { level: () => level });
-  expect(await carl.post(NEW, 'demo/box')).toMatchObject({ status: 403, wasBodyRead: level < 5 });
+it('lets a member post only what it may store', async () => {
+  const { anna, carl, used } = await prepare(200);
+  expect(await carl.post(NEW, 'demo/box')).toMatchObject({ status: 403, wasBodyRead: false });
   await anna.request('PUT', A, { 'x-object-sharing': 'write=demo:carl' }, '');
   expect([await carl.upload(A, NEW), (await carl.post(OLD, 'demo/box')).status, await used()]).toEqual([201, 403, 60]);
   await anna.request('POST', 'demo/box', { 'x-container-write': 'demo:carl' });

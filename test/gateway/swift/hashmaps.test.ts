@@ -103,22 +103,6 @@ describe('a hashmap', () => {
     await settle().then(resolve);
     expect(await response).toMatch(/^ {2}\{.*\}$/);
   });
-
-  it('needs feature level 4, like posted blocks and merged metadata', async () => {
-    const { anna, table } = await newPithos({ supports: async () => false });
-    await anna.request('PUT', 'demo/box/a', {}, 'before');
-    const { entries } = table;
-    const responses = [
-      await anna.post(SMALL),
-      await anna.request('PUT', 'demo/box/a?hashmap', {}, JSON.stringify(hashmapOf(SMALL))),
-      await anna.request('GET', 'demo/box/a?hashmap'),
-      await anna.request('POST', 'demo/box/a?update', { 'x-object-meta-colour': 'red' }),
-      await anna.request('MOVE', 'demo/box/a', { destination: 'box/b' }),
-      await anna.request('POST', 'demo/box', { 'x-container-policy-deduplication': 'none' }),
-    ];
-    expect(responses.map(({ status }) => status)).toEqual(responses.map(() => 501));
-    expect(table.entries).toBe(entries);
-  });
 });
 
 describe('knowing a hash', () => {

@@ -19,7 +19,6 @@ const BOTH = ['box/dlo', 'box/slo'];
 let world: World;
 let clock: ManualClock;
 let users: Users;
-let isAtLevel4: boolean;
 let anna: Client;
 let carl: Client;
 
@@ -51,8 +50,7 @@ beforeEach(async () => {
   clock = new ManualClock();
   clock.advance(Date.UTC(2026, 0, 1));
   users = new Users(clock);
-  isAtLevel4 = true;
-  world = newWorld(clock, { authentication: users.authentication, supports: async () => isAtLevel4 });
+  world = newWorld(clock, { authentication: users.authentication });
   anna = clientWith(await users.add('demo:anna', 'owner'));
   carl = clientWith(await users.add('demo:carl', 'member'));
   for (const container of ['box', 'parts']) await anna.request('PUT', container);
@@ -433,18 +431,4 @@ describe("the rights of a manifest's writer", () => {
     await anna.request('COPY', 'box/x?multipart-manifest=get', { destination: 'box/x' });
     expect(await readAsWriter('x')).toBe(CONTENT);
   });
-});
-
-it('feature level 3 neither stores nor advertises manifests', async () => {
-  const info = async () =>
-    JSON.parse(String((await world.swift.handle({ method: 'GET', url: '/info', origin: '', headers: {} })).body));
-  expect((await info()).slo).toMatchObject({ max_manifest_segments: 1000 });
-  isAtLevel4 = false;
-  const { entries } = world.table;
-  expect(await anna.put('box/x', '', DYNAMIC)).toBe(501);
-  expect(await anna.status('POST', 'parts/p1', DYNAMIC)).toBe(501);
-  expect(await anna.status('COPY', 'parts/p1', { destination: 'box/x', ...DYNAMIC })).toBe(501);
-  expect((await anna.putStatic('box/x', ENTRIES, {}, '&heartbeat=on')).status).toBe(501);
-  expect(world.table.entries).toBe(entries);
-  expect(await info()).not.toHaveProperty('slo');
 });

@@ -119,16 +119,11 @@ it("takes 0 for no limit in Pithos' header, and for a limit in Swift's", async (
   expect(await statusOf(owner('PUT', '/box/b', {}, '1'))).toBe(413);
 });
 
-it("applies only a container's valid metadata of version 0.3.0, and only after the upgrade", async () => {
-  let isAtLevel4 = false;
-  const { owner, operator, objects } = await newSession({}, { supports: async () => isAtLevel4 });
-  expect(await statusOf(owner('POST', '/box', { [BYTES]: '1' }))).toBe(501);
-  expect(await statusOf(operator('POST', '', { 'x-account-meta-quota-bytes': '1' }))).toBe(501);
+it("applies only a container's valid metadata of version 0.3.0", async () => {
+  const { owner, objects } = await newSession({});
   await objects.changeAccount({ account: 'demo', headers: { 'x-account-meta-quota-bytes': '1' } });
   for (const [container, value] of Object.entries({ box: 'plenty', small: '1' }))
     await objects.changeContainer({ account: 'demo', container, headers: { [BYTES]: value }, mayCreate: true });
-  expect(await statusOf(owner('PUT', '/small/a', {}, LARGE))).toBe(201);
-  isAtLevel4 = true;
   expect(await statusOf(owner('PUT', '/small/b', {}, '12'))).toBe(413);
   expect(await statusOf(owner('PUT', '/box/a', {}, LARGE))).toBe(201);
   expect(await statusOf(owner('POST', '/box', { 'x-container-meta-note': 'new' }))).toBe(204);

@@ -44,13 +44,3 @@ it('discloses no entries to a recipient', async () => {
     expect(await status(user, 'POST demo?update', { 'x-if-group': 'team=other' })).toBe(403);
   }
 });
-
-it('is refused below feature level 6, where the index could ignore it', async () => {
-  const { status } = await newSharers(['a'], { level: () => 5 });
-  expect(
-    await status('anna', `POST ${BOX}/a?update`, { 'x-if-sharing': 'read=', 'x-object-sharing': 'read=other' }),
-  ).toBe(501);
-  expect(await status('anna', 'POST demo?update', { 'x-if-group': 'team=', 'x-account-group-team': 'other' })).toBe(
-    501,
-  );
-});

@@ -1,4 +1,5 @@
 /** Shares and links together with the other features of the object store. */
+import { NameCleanup } from '../../../src/objects/index/name-cleanup.ts';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { type IndexCaller, ObjectService, SHARING_LIMITS } from '../../../src/objects/index.ts';
@@ -153,8 +154,9 @@ describe('a share', () => {
 
 describe('the next holder of a name', () => {
   function sharesOf({ objects }: Sharers): AccountShares {
-    const ask = ((name: 'look', request: never) => objects[name](request)) as IndexCaller;
-    return new AccountShares({ level: 4, table: () => ({}) as never }, ask);
+    const cleanup = new NameCleanup(objects, async () => true);
+    const ask = ((name: 'look' | 'whileVacant', request: never) => (name === 'look' ? objects.look(request) : cleanup.run(request))) as IndexCaller;
+    return new AccountShares({ table: () => ({}) as never }, ask);
   }
 
   it('gets no access, and the share above a revoked one does not take its place', async () => {

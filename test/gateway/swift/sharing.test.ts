@@ -225,50 +225,18 @@ describe('a share', () => {
     expect([await world.status('anna', line, headers), world.sharingKeys()]).toEqual([status, []]);
   });
 
-  it('needs feature level 4, below which nothing new is sent', async () => {
-    const world = await newSharers(['a'], { supports: async () => false });
-    const calls = (['lookShared', 'changeSharing', 'findLink'] as const).map((name) => vi.spyOn(world.objects, name));
+  it('does not fail the write of another user with X-Object-Public: false', async () => {
+    const revocation = { 'x-object-public': 'false' };
+    const world = await newSharers(['a']);
+    await world.must(`POST ${BOX}`, { 'x-container-write': 'other:bob' });
+    await world.status('bob', 'PUT other/own');
+    await world.status('bob', 'PUT other/own/b');
+    const copy = { ...revocation, destination: 'box/b', 'destination-account': 'AUTH_demo' };
     expect([
-      await world.status('anna', `PUT ${BOX}/a`, sharing('read=other')),
-      await world.status('anna', `POST ${BOX}/a`, { 'x-object-public': 'true' }),
-      await world.status('anna', 'POST demo', { 'x-account-group-team': 'other' }),
-      await world.status('anna', `GET ${BOX}?shared`),
-      await world.status('anna', `POST ${BOX}/a`, sharing('')),
-      await world.status('anna', `PUT ${BOX}/a`, sharing('')),
-      await world.status('bob', 'GET demo'),
-      (await world.fetch(`/v1/public/${'0'.repeat(40)}`)).status,
-    ]).toEqual([501, 501, 501, 501, 202, 201, 403, 404]);
-    expect(world.sharingKeys()).toEqual([]);
-    for (const call of calls) expect(call).not.toHaveBeenCalled();
+      await world.status('bob', `PUT ${BOX}/a`, revocation),
+      await world.status('bob', 'COPY other/own/b', copy),
+    ]).toEqual([201, 201]);
   });
-
-  it.each([
-    [sharing('read=other'), sharing('')],
-    [{ 'x-object-public': 'true' }, { 'x-object-public': 'false' }],
-  ])('never ignores the revocation of %o after a recovery to level 3', async (grant, revocation) => {
-    let isAtLevel4 = true;
-    const world = await newSharers(['a'], { supports: async () => isAtLevel4 });
-    await world.status('anna', `POST ${BOX}/a`, grant);
-    isAtLevel4 = false;
-    expect(await world.status('anna', `POST ${BOX}/a`, revocation)).toBe(501);
-    expect(world.sharingKeys()).not.toEqual([]);
-    expect([await world.status('anna', `PUT ${BOX}/a`, revocation), world.sharingKeys()]).toEqual([201, []]);
-  });
-
-  it.each([sharing(''), { 'x-object-public': 'false' }])(
-    'does not fail the write of another user with %o below level 4',
-    async (revocation) => {
-      const world = await newSharers(['a'], { supports: async () => false });
-      await world.must(`POST ${BOX}`, { 'x-container-write': 'other:bob' });
-      await world.status('bob', 'PUT other/own');
-      await world.status('bob', 'PUT other/own/b');
-      const copy = { ...revocation, destination: 'box/b', 'destination-account': 'AUTH_demo' };
-      expect([
-        await world.status('bob', `PUT ${BOX}/a`, revocation),
-        await world.status('bob', 'COPY other/own/b', copy),
-      ]).toEqual([201, 201]);
-    },
-  );
 
   it('revokes a link in a copy from another account, only if the client owns the target', async () => {
     const world = await newSharers(['a']);

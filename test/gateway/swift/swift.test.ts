@@ -121,25 +121,6 @@ describe('authentication', () => {
     users[place] = before;
   });
 
-  it('compares a token of an earlier version with the time of the last key change', async () => {
-    const nowMs = systemClock.wallMs();
-    const tokenOf = (issuedAtMs: number) =>
-      signToken(SECRET, {
-        account: 'other',
-        user: 'bob',
-        issuedAtMs,
-        expiresAtMs: nowMs + 60_000,
-        keySign: null,
-      });
-    const place = users.findIndex(({ name }) => name === 'bob');
-    const before = users[place]!;
-    users[place] = { ...before, changedAtMs: nowMs };
-    const statusWith = async (issuedAtMs: number) =>
-      (await ask('GET', '/v1/AUTH_other', { 'x-auth-token': tokenOf(issuedAtMs) })).status;
-    expect([await statusWith(nowMs), await statusWith(nowMs - 1)]).toEqual([200, 401]);
-    users[place] = before;
-  });
-
   it('accepts only its own tokens, unaltered and unexpired', () => {
     const claims = { account: 'demo', user: 'anna', issuedAtMs: 1000, expiresAtMs: 2000, keySign: 'sign' };
     const token = signToken(SECRET, claims);

@@ -1,10 +1,12 @@
 /** Object versions through the requests of Swift and Pithos. */
+
 import { createHmac, hash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { nextNumber } from '../../../src/objects/core/versions.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { INCARNATION_RANGE } from '../../../src/registry/recovery/recovery.ts';
+import { putOldObject } from '../../objects/old-objects.ts';
 import { newSession, type Session, type VersionRow } from './session.ts';
 import { BOX, newSharers } from './sharers.ts';
 
@@ -255,16 +257,11 @@ it('shows old versions neither through a share nor through a public link', async
   expect((await fetch(link)).status).toBe(404);
 });
 
-it('stores nothing new at level 3, and keeps its objects as null versions afterwards', async () => {
-  let isAtLevel4 = false;
-  session = await newSession(SUSPENDED, { supports: async () => isAtLevel4 });
+it('keeps the objects of version 0.3.0 as null versions', async () => {
+  session = await newSession({});
   const { owner, put, read } = session;
-  await put('a', 'old');
-  const refused = [owner('POST', '/box', ENABLED), owner('GET', '/box?versions'), remove('a?version-id=1')];
-  expect((await Promise.all(refused)).map(({ status }) => status)).toEqual([501, 501, 501]);
+  await putOldObject(session, PLACE, Buffer.from('old'));
   expect(await read('a?version-id=null')).toBe('old');
-  expect(JSON.stringify(await session.objects.look(PLACE))).not.toMatch(/version/i);
-  isAtLevel4 = true;
   await owner('POST', '/box', ENABLED);
   const one = await put('a', 'new');
   expect([await ids(), await read('a?version-id=null')]).toEqual([[one, 'null'], 'old']);
@@ -273,16 +270,6 @@ it('stores nothing new at level 3, and keeps its objects as null versions afterw
   expect(await read('a')).toBe('new');
   await remove(`a?version-id=${one}`);
   expect(await read('a')).toBe('old');
-});
-
-it('suspends versioning after a recovery to level 3', async () => {
-  let isAtLevel4 = true;
-  session = await newSession(ENABLED, { supports: async () => isAtLevel4 });
-  isAtLevel4 = false;
-  expect((await session.owner('POST', '/box', SUSPENDED)).status).toBe(204);
-  isAtLevel4 = true;
-  await session.put('a', 'one');
-  expect(await ids()).toEqual(['null']);
 });
 
 it('never issues a number again, after the container is created again or the counter is lost', async () => {
@@ -297,9 +284,7 @@ it('never issues a number again, after the container is created again or the cou
   await table.change([], () => ({ put: [], remove: table.entries.map(({ key }) => key), result: null }));
   await table.change([], () => ({ put: before, remove: [], result: null }));
   const successor = new ObjectService({ ...objects.options, epoch: 2 });
-  expect(await successor.remove({ ...PLACE, upload: '', conditions: {} })).toSatisfy(
-    ({ version }) => version > Number(second),
-  );
+  expect(await successor.remove({ ...PLACE, conditions: {} })).toSatisfy(({ version }) => version > Number(second));
 });
 
 it('issues increasing, exact numbers after recoveries, which skip epochs', () => {
@@ -309,23 +294,14 @@ it('issues increasing, exact numbers after recoveries, which skip epochs', () =>
   expect(Number.isSafeInteger(nextNumber(numbers.at(-1), 2 ** 52))).toBe(true);
 });
 
-it('refuses a request that began below level 4, whose retry it could not recognize', async () => {
-  await session.put('a', 'one');
-  const service = new ObjectService({ ...session.objects.options, expectsIds: true });
-  const change = { ...PLACE, upload: 'late', conditions: {}, headers: {}, contentType: null, deleteAt: null };
-  const copy = { ...change, from: PLACE, fromConditions: {}, isFresh: false, generation: 1 as never };
-  for (const result of [service.copy(copy), service.changeObject(change), service.remove(change)])
-    expect(await result).toEqual({ refused: 'closed' });
-});
-
 it('deletes objects, markers and versions on a full store', async () => {
   const [one, two] = [await session.put('a', 'one'), await session.put('a', 'two')];
   const admit = () => {
     throw new ArchipelagoError('no-space', 'the store is full');
   };
   const full = new ObjectService({ ...session.objects.options, admit });
-  const marker = await full.remove({ ...PLACE, upload: '', conditions: {} });
-  await expect(full.remove({ ...PLACE, upload: '', conditions: {} })).rejects.toMatchObject({ code: 'no-space' });
+  const marker = await full.remove({ ...PLACE, conditions: {} });
+  await expect(full.remove({ ...PLACE, conditions: {} })).rejects.toMatchObject({ code: 'no-space' });
   for (const version of [(marker as { version: number }).version, Number(two), Number(one)])
     expect(await full.removeVersion({ ...PLACE, version, conditions: {} })).toMatchObject({ version });
   expect(await ids()).toEqual([]);

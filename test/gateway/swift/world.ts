@@ -1,7 +1,7 @@
 /** The Swift handler over an index and a store in memory, with one snapshot in a virtual container. */
 
 import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
-import { type Clock, type Generation, supports } from '../../../src/base/index.ts';
+import type { Clock, Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
@@ -16,7 +16,6 @@ import {
   ObjectService,
   type ObjectServiceOptions,
 } from '../../../src/objects/index.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 
 export const users: UserRecord[] = [];
@@ -84,9 +83,6 @@ export interface WorldParts {
   readonly isOpen: ObjectServiceOptions['isOpen'];
   readonly uploadBytes: number;
   readonly damage: DamageRecord;
-  readonly supports: () => Promise<boolean>;
-  /** Applies while `supports` is true. The default is 5. */
-  readonly level: () => number;
   readonly limits: ObjectServiceOptions['limits'];
 }
 
@@ -102,18 +98,10 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     names = { take: async () => ++lastGeneration as Generation, release: () => undefined },
     isOpen = () => true,
   } = parts;
-  // The owner has the level that the gateway saw last.
-  let isAtLevel4 = parts.supports === undefined;
-  const level = () => (isAtLevel4 ? (parts.level?.() ?? LATEST_LEVEL) : 3);
-  const rules = { level, limits: parts.limits };
-  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, ...rules });
+  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, limits: parts.limits });
   const data = new ObjectData({
     blockStore,
     index: objects,
-    supports: async (feature) => {
-      isAtLevel4 = (await parts.supports?.()) ?? true;
-      return supports(level(), feature);
-    },
     names,
     clock,
     uploadBytes: parts.uploadBytes ?? 64 << 20,

@@ -28,7 +28,7 @@ function write(seen: typeof IMAGE, offset: number, length: number, value: string
   return { first: start / UNIT, end: end / UNIT, text: own.toString('latin1', 0, end) };
 }
 
-/** Adds a clone that has written 4 KiB below feature level 5. */
+/** Adds a clone that has written 4 KiB into a sub-block of an old map entry. */
 const writeClone = (name: string, seen: typeof IMAGE, offset: number, value: string | 0 = 'guest') =>
   addClone(name, write(seen, offset, UNIT, value, SUB_BLOCK));
 

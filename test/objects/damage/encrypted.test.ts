@@ -11,7 +11,6 @@ import {
 import { MasterKey } from '../../../src/crypto/master-key.ts';
 import { decodeHeader } from '../../../src/mapper/index.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { DamagedIndex, isReportedLost } from '../repair/damaged-index.ts';
 import { StoreFixture } from '../scrub/store.ts';
 
@@ -34,7 +33,7 @@ async function readCiphertext({ generation, index }: ObjectName): Promise<Buffer
 
 /** Stores the image with a clone of it, and then changes the ciphertext of its block. */
 async function changedImage(change: (ciphertext: Buffer) => Uint8Array) {
-  const fixture = await StoreFixture.create(LATEST_LEVEL, store);
+  const fixture = await StoreFixture.create(store);
   await fixture.put('image', IMAGE);
   const block = (await fixture.blocks('image'))[0]!;
   await fixture.snapshot('clone', BLOCK_BYTES, BLOCK_BYTES, { 0: block });

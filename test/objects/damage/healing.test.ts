@@ -27,8 +27,7 @@ async function damagedImage(damage: string | null = 'wrong', put = () => fixture
   return { block, clone };
 }
 
-it.each([4, 5])('an upload at level %i heals damage that no scrub has found', async (level) => {
-  fixture = await StoreFixture.create(level);
+it('an upload heals damage that no scrub has found', async () => {
   const { block } = await damagedImage(null);
   await Promise.all(['a', 'b', 'c'].map((name) => fixture.put(name, IMAGE)));
   expect([await hashIn(block), await fixture.blocks('a'), recorded()]).toEqual([blockHash(IMAGE), [block], 0]);
@@ -141,12 +140,7 @@ it('does not overwrite a block with the content of a range that has several', as
   expect([await names(), recorded()]).toEqual([[], 0]);
 });
 
-it.each([
-  ['0.3.0', 5, []],
-  ['unhashed', 5, []],
-  ['unhashed', 4, ['clone']],
-])('a snapshot hashed during the damage does not undo a restore (%s, level %i)', async (kind, level, named) => {
-  fixture = await StoreFixture.create(level);
+it.each(['0.3.0', 'unhashed'])('a snapshot hashed during the damage does not undo a restore (%s)', async (kind) => {
   const [right, wrong] = [Buffer.concat([IMAGE, Buffer.alloc(IMAGE.length)]), Buffer.alloc(IMAGE.length, 'wrong')];
   await fixture.put('export', wrong);
   await fixture.request('POST', '', undefined, UNHASHED);
@@ -155,7 +149,7 @@ it.each([
   await fixture.hashesOf({ snapshotMap: clone });
   await names();
   await fixture.damage(block, String(IMAGE));
-  expect([await names(), await hashIn(block)]).toEqual([named, blockHash(IMAGE)]);
+  expect([await names(), await hashIn(block)]).toEqual([[], blockHash(IMAGE)]);
 });
 
 it.each(['0.3.0', 'unhashed'])('does not undo the restore of an unrecorded block (%s)', async (kind) => {

@@ -59,11 +59,9 @@ it.each([
 });
 
 it.each([
-  ['the content is unchanged', 5, 'a', '', [['b']]],
-  ['the client asks for it', 5, 'c', '&verify', [['c'], ['b']]],
-  ['there is no damage record', 4, 'c', '', [['c'], ['b']]],
-])('verifies and heals retained blocks if %s', async (_, level, first, query, rounds) => {
-  fixture = await StoreFixture.create(level);
+  ['the content is unchanged', 'a', '', [['b']]],
+  ['the client asks for it', 'c', '&verify', [['c'], ['b']]],
+])('verifies and heals retained blocks if %s', async (_, first, query, rounds) => {
   await fixture.put('image', image('a', 'b'));
   const block = (await fixture.blocks('image'))[1]!;
   await fixture.damage(block, 'x');

@@ -6,11 +6,11 @@ import { PageCache } from '../../../src/mapper/index.ts';
 import { BLOCK_BYTES } from '../../../src/objects/core/pieces.ts';
 import { DigestThreads } from '../../../src/objects/data/digest-threads.ts';
 import { ObjectData, type WrittenObject } from '../../../src/objects/data/object-data.ts';
-import { Interceptor, LEVEL_3, settle, stateOf, TARGET, TestClock } from '../support.ts';
+import { Interceptor, NO_INDEX, runsOfUpload, settle, stateOf, TARGET, TestClock } from '../support.ts';
 
 const KIB = 1 << 10;
 const MIB = 1 << 20;
-const BLOCK = Buffer.alloc(BLOCK_BYTES);
+const BLOCK = Buffer.alloc(BLOCK_BYTES, 1);
 
 let store: NodeStore;
 let calls: Interceptor;
@@ -37,7 +37,7 @@ function start(kind: BlockStore['kind'], uploadBlocks: number, threads?: DigestT
     release: (each: Generation) => void released.push(each),
   };
   data = new ObjectData({
-    ...LEVEL_3,
+    index: NO_INDEX,
     blockStore,
     names,
     ...(threads && { threads }),
@@ -47,14 +47,14 @@ function start(kind: BlockStore['kind'], uploadBlocks: number, threads?: DigestT
   });
 }
 
-/** A body of that many zeros, which ends with `error` if there is one. */
-async function* zeros(length: number, error?: Error): AsyncGenerator<Uint8Array> {
+/** A body of that many ones, which ends with `error` if there is one. */
+async function* ones(length: number, error?: Error): AsyncGenerator<Uint8Array> {
   for (let at = 0; at < length; at += BLOCK_BYTES) yield BLOCK.subarray(0, Math.min(BLOCK_BYTES, length - at));
   if (error) throw error;
 }
 const commit = (written: WrittenObject) => calls.run('commit', () => written);
 const put = (size: number, length: number | null = size) =>
-  data.write(zeros(size), length, commit, TARGET) as Promise<WrittenObject>;
+  data.write(ones(size), length, commit, TARGET) as Promise<WrittenObject>;
 
 const threads = Object.assign(new DigestThreads(), {
   openBody: () => ({ add: async () => '', close: () => undefined }),
@@ -74,7 +74,7 @@ describe.each([
     await settle();
     expect(calls.started).toEqual(['take', 'write 0', 'write 1', 'write 2'].slice(0, 1 + writes));
     resume();
-    expect(await upload).toMatchObject({ blocks: [{ count: 5 }] });
+    expect(runsOfUpload(await upload)).toMatchObject([{ count: 5 }]);
   });
 });
 
@@ -111,7 +111,7 @@ describe('an upload', () => {
   it('keeps its buffer and generation until a write in flight has ended, when the client disconnects', async () => {
     const resume = calls.hold('write 0');
     const upload = data.write(
-      zeros(BLOCK_BYTES, new ArchipelagoError('unavailable', 'the client has disconnected')),
+      ones(BLOCK_BYTES, new ArchipelagoError('unavailable', 'the client has disconnected')),
       null,
       commit,
       TARGET,
@@ -124,7 +124,7 @@ describe('an upload', () => {
   it('has cancelled its body when it reports a failure', async () => {
     async function* body() {
       try {
-        yield* zeros(2 * BLOCK_BYTES);
+        yield* ones(2 * BLOCK_BYTES);
       } finally {
         await calls.run('cancel', () => undefined);
       }
@@ -156,7 +156,7 @@ describe('an upload', () => {
 
   it('shares a generation up to four blocks, and gets its own above that', async () => {
     const [small, large, next] = [await put(4 * BLOCK_BYTES), await put(4 * BLOCK_BYTES + 1), await put(1)];
-    expect([small, large, next].flatMap(({ blocks }) => blocks)).toEqual([
+    expect([small, large, next].flatMap(runsOfUpload)).toEqual([
       { generation: 1, first: 0, count: 4 },
       { generation: 2, first: 0, count: 5 },
       { generation: 1, first: 4, count: 1 },
@@ -165,10 +165,10 @@ describe('an upload', () => {
   });
 
   it('keeps the shared generation after a failure or a refusal for another reason', async () => {
-    await data.write(zeros(1), 1, async () => ({ refused: 'unmet' as const }), TARGET);
+    await data.write(ones(1), 1, async () => ({ refused: 'unmet' as const }), TARGET);
     calls.fail('commit');
     await expect(put(1)).rejects.toMatchObject({ code: 'io-error' });
-    expect((await put(1)).blocks).toEqual([{ generation: 1, first: 2, count: 1 }]);
+    expect(runsOfUpload(await put(1))).toEqual([{ generation: 1, first: 2, count: 1 }]);
   });
 
   it('has a unique id, as has a copy, which uses no block ids', async () => {
@@ -177,7 +177,7 @@ describe('an upload', () => {
     expect(new Set(all.map(({ upload }) => upload)).size).toBe(4);
     for (const names of all)
       expect(names).toMatchObject({ generation: 1, upload: expect.stringMatching(/^[\w-]{16}$/) });
-    expect(all[3]?.blocks).toEqual([{ generation: 1, first: 1, count: 1 }]);
+    expect(runsOfUpload(all[3]!)).toEqual([{ generation: 1, first: 1, count: 1 }]);
   });
 });
 

@@ -3,9 +3,9 @@
  * tombstones age.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ArchipelagoError, supports } from '../../../src/base/index.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenTable } from '../../../src/mapper/index.ts';
-import type { Change, IndexCaller, IndexCalls, UploadCommit } from '../../../src/objects/calls.ts';
+import type { Change, IndexCaller, IndexCalls } from '../../../src/objects/calls.ts';
 import { tenuresOf } from '../../../src/objects/codec.ts';
 import { prefixEnd, RECEIPTS, TENURES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
 import { RECEIPT_MS } from '../../../src/objects/index/receipts.ts';
@@ -24,20 +24,18 @@ let requests: IndexRequests;
 /** The fault that hits the next attempt at a change. */
 let fate: 'delivered' | 'response lost' | 'delayed';
 let delayed: () => Promise<unknown>;
-let sent: string[];
 
 beforeEach(async () => {
   cluster = new OwnerCluster();
   nodes = [cluster.start('a'), cluster.start('b')];
   owner = nodes[0]!;
-  [fate, sent] = ['delivered', []];
+  fate = 'delivered';
   requests = new IndexRequests(send as IndexCaller, cluster.clock, 'gateway');
   await owner.createContainer();
 });
 
 async function send(name: keyof IndexCalls, request: never): Promise<unknown> {
-  if (name === 'stamp') return supports(owner.level, 'receipts') ? owner.owner.handle(name, request) : null;
-  sent.push(name);
+  if (name === 'stamp') return owner.owner.handle(name, request);
   const planned = fate;
   fate = 'delivered';
   const deliver = () => owner.owner.handle(name, request);
@@ -64,13 +62,14 @@ async function takeOver(): Promise<void> {
 
 const table = () => (owner.owner as unknown as { present: { table: OpenTable } }).present.table;
 const stored = async (from: Uint8Array) => (await table().scan({ from, to: prefixEnd(from), limit: 500 })).entries;
-const removal = ({ upload }: UploadCommit, conditions = {}) => ({ ...X, upload, conditions });
+const REMOVAL = { ...X, conditions: {} };
+const IF_OLD = { ...X, conditions: { match: [OLD] } };
 const removeX = () => owner.owner.handle('removeAll', { account: X.account, doomed: [X] });
 
 describe('a retry after a lost response and a takeover', () => {
   const COMMITTED = { modifiedAtMs: expect.any(Number), version: expect.any(Number) };
   const copy = { from: { ...X, name: 'source' }, fromConditions: {}, isFresh: false, contentType: null };
-  it.each<[Change, (old: UploadCommit) => Promise<object> | object, unknown]>([
+  it.each<[Change, () => Promise<object> | object, unknown]>([
     ['commit', () => owner.upload('x', { conditions: { match: [OLD] } }), { etag: 'ab'.repeat(16), ...COMMITTED }],
     ['copy', async () => ({ ...(await owner.upload('x')), ...copy }), { etag: 'ab'.repeat(16), ...COMMITTED }],
     [
@@ -78,8 +77,8 @@ describe('a retry after a lost response and a takeover', () => {
       async () => ({ ...(await owner.upload('x')), snapshotId: cluster.snapshot() }),
       { etag: expect.stringMatching(/^snapshot-/), ...COMMITTED },
     ],
-    ['changeObject', (old) => ({ ...removal(old), ...METADATA }), { etag: OLD, ...COMMITTED }],
-    ['remove', (old) => removal(old), null],
+    ['changeObject', () => ({ ...REMOVAL, ...METADATA }), { etag: OLD, ...COMMITTED }],
+    ['remove', () => REMOVAL, null],
     [
       'removeAll',
       () => ({ account: X.account, doomed: [X, { ...X, name: 'none' }] }),
@@ -87,7 +86,8 @@ describe('a retry after a lost response and a takeover', () => {
     ],
   ])('%s gets the first result, and leaves a newer object alone', async (name, requestOf, result) => {
     await owner.put('source');
-    const attempts = await timedOut('response lost', name, await requestOf(await owner.put('x', { etag: OLD })));
+    await owner.put('x', { etag: OLD });
+    const attempts = await timedOut('response lost', name, await requestOf());
     await owner.put('x', { etag: NEW });
     const [newer, snapshots] = [await owner.stat('x'), cluster.keptSnapshots()];
     await takeOver();
@@ -124,7 +124,8 @@ describe('a delayed first attempt', () => {
   });
 
   it.each(['the same', 'the next'])('is not applied by %s owner after its receipt was removed', async (which) => {
-    const attempts = await timedOut('delayed', 'remove', removal(await owner.put('x')));
+    await owner.put('x');
+    const attempts = await timedOut('delayed', 'remove', REMOVAL);
     expect(await attempts.send()).toBeNull();
     await owner.put('x', { etag: NEW });
     await cluster.run(RECEIPT_MS + MINUTE_MS);
@@ -137,7 +138,8 @@ describe('a delayed first attempt', () => {
 
 describe('receipts', () => {
   it('last two minutes, after which a retry has an unknown outcome', async () => {
-    const attempts = await timedOut('response lost', 'remove', removal(await owner.put('x')));
+    await owner.put('x');
+    const attempts = await timedOut('response lost', 'remove', REMOVAL);
     await cluster.run(RECEIPT_MS);
     expect(await attempts.send()).toBeNull();
     await cluster.run(MINUTE_MS);
@@ -169,23 +171,20 @@ describe('receipts', () => {
     requests = new IndexRequests(send as IndexCaller, new OwnerCluster().clock, 'suspended');
     await requests.begin('changeAccount', { account: X.account, headers: {} }).send();
     await cluster.run(RECEIPT_MS + MINUTE_MS);
-    const attempts = requests.begin('remove', removal(await owner.put('x')));
+    await owner.put('x');
+    const attempts = requests.begin('remove', REMOVAL);
     await expect(attempts.send()).rejects.toMatchObject({ code: 'unavailable' });
     expect([attempts.mayRetry, await attempts.send(), await owner.stat('x')]).toEqual([true, null, null]);
   });
 });
 
-describe.each([3, 4])('at level %i', (level) => {
-  beforeEach(() => {
-    for (const node of nodes) node.level = level;
-  });
-
+describe('a conditional change', () => {
   it.each(['remove', 'changeObject'] as const)(
     '%s with If-Match is refused after another client has replaced the object',
     async (name) => {
-      const old = await owner.put('x', { etag: OLD });
+      await owner.put('x', { etag: OLD });
       await owner.put('x', { etag: NEW });
-      expect(await requests.begin(name, { ...removal(old, { match: [OLD] }), ...METADATA }).send()).toEqual({
+      expect(await requests.begin(name, { ...IF_OLD, ...METADATA }).send()).toEqual({
         refused: 'unmet',
       });
     },
@@ -194,40 +193,18 @@ describe.each([3, 4])('at level %i', (level) => {
   it.each(['remove', 'changeObject'] as const)(
     'a retried %s is refused if its If-Match was stale from the start',
     async (name) => {
-      const attempts = await timedOut('delayed', name, {
-        ...removal(await owner.put('x'), { match: [OLD] }),
-        ...METADATA,
-      });
+      await owner.put('x');
+      const attempts = await timedOut('delayed', name, { ...IF_OLD, ...METADATA });
       await owner.put('x', { etag: NEW });
       expect(await attempts.send()).toEqual({ refused: 'unmet' });
     },
   );
 
   it('a retried conditional DELETE that was applied succeeds', async () => {
-    const attempts = await timedOut(
-      'response lost',
-      'remove',
-      removal(await owner.put('x', { etag: OLD }), { match: [OLD] }),
-    );
+    await owner.put('x', { etag: OLD });
+    const attempts = await timedOut('response lost', 'remove', IF_OLD);
     await owner.put('x', { etag: NEW });
     expect([await attempts.send(), (await owner.stat('x'))?.etag]).toEqual([null, NEW]);
-  });
-});
-
-describe('raising the level', () => {
-  it('below level 4 no new call is sent and no new record is stored', async () => {
-    owner.level = 3;
-    await requests.begin('remove', removal(await owner.put('x'))).send();
-    await cluster.run(5 * MINUTE_MS);
-    expect([sent, await stored(RECEIPTS), await stored(TENURES)]).toEqual([['remove'], [], []]);
-  });
-
-  it('an upload that began below level 4 is still recognized by its tombstone', async () => {
-    owner.level = 3;
-    const attempts = await timedOut('response lost', 'commit', await owner.upload('x', { etag: OLD }));
-    owner.level = 4;
-    await owner.put('x', { etag: NEW });
-    expect([await attempts.send(), await owner.stat('x')]).toMatchObject([{ etag: OLD }, { etag: NEW }]);
   });
 });
 

@@ -13,8 +13,6 @@ it.each([false, true])('the usage of an account stays exact, with versioning: %s
   const snapshotId = registry.snapshot(id, registry.reserve(id), null);
   const copy = async (name: string) => node.owner.handle('copySnapshot', { ...(await node.upload(name)), snapshotId });
   await node.owner.handle('changeContainer', { ...CONTAINER, headers: {}, mayCreate: true, isVersioning });
-  // These requests have no ids.
-  Object.assign(node.owner['present']!['service'].options, { expectsIds: undefined });
   await copy('a');
   expect(await copy('b')).toEqual({ refused: 'over-quota' });
   expect('refused' in (await copy('a'))).toBe(isVersioning);

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { SortedTable } from '../../../chaos/fixtures/sorted-table.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { FEATURES, type Generation, type VolumeId } from '../../../src/base/index.ts';
+import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { EXPIRIES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
 import { dropUnnamedSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
@@ -29,7 +29,6 @@ const owner = (epoch: number) =>
     table,
     clock,
     epoch,
-    level: () => FEATURES.objects,
     isOpen: (generation) => !closed.has(generation),
     snapshots: snapshots.of(epoch),
   });
@@ -66,10 +65,7 @@ const makeBox = (container = 'box') => service.changeContainer({ account, contai
 const look = async (name = 'x') => service.look({ account, container: 'box', name });
 /** Looks the object up first, as a gateway does. */
 async function remove(name = 'x', container = 'box') {
-  const { object } = await service.look({ account, container, name });
-  return object === null
-    ? { refused: 'no-object' }
-    : service.remove({ account, container, name, upload: object.upload, conditions: {} });
+  return service.remove({ account, container, name, conditions: {} });
 }
 const tombstones = () => table.entries.filter(({ key }) => key[0] === TOMBSTONES[0]);
 
@@ -92,24 +88,7 @@ describe('uploads', () => {
     await makeBox();
     const first = () => upload({ conditions: { noneMatch: ['*'] } });
     const answers = await Promise.all([service.commit(first()), service.commit(first())]);
-    expect(answers).toEqual([{ etag: expect.any(String), modifiedAtMs: HOUR_MS }, { refused: 'unmet' }]);
-  });
-
-  it('are applied once, despite retries and later changes', async () => {
-    await makeBox();
-    const lost = upload();
-    table.fault = () => 'answer is lost';
-    await expect(service.commit(lost)).rejects.toMatchObject({ code: 'timeout' });
-    table.fault = () => 'none';
-    expect(await service.commit(lost)).toMatchObject({ etag: lost.etag });
-    const later = upload();
-    await service.commit(later);
-    closed.add(lost.generation);
-    expect(await owner(2).commit(lost), 'it was overwritten').toMatchObject({ etag: lost.etag });
-    expect((await look()).object).toMatchObject({ upload: later.upload });
-    await remove();
-    expect(await service.commit(later), 'it was deleted').toMatchObject({ etag: later.etag });
-    expect((await look()).object).toBeNull();
+    expect(answers).toMatchObject([{ etag: expect.any(String), modifiedAtMs: HOUR_MS }, { refused: 'unmet' }]);
   });
 
   it('are refused if their generation is closed', async () => {
@@ -234,7 +213,7 @@ describe('the copy of a snapshot', () => {
 });
 
 describe('tombstones whose data is released', () => {
-  it('have no blocks, but still identify retried uploads', async () => {
+  it('are removed if they precede the release', async () => {
     await makeBox();
     const [first, second] = [upload(), upload()];
     await service.commit(first);
@@ -244,10 +223,9 @@ describe('tombstones whose data is released', () => {
     await remove();
     await service.tombstones.releaseData(beganMs);
     expect(tombstones().flatMap(({ blocks }) => blocks)).toEqual(second.blocks);
-    expect(await service.commit(first)).toMatchObject({ etag: first.etag });
     clock.advance(1);
     await service.tombstones.releaseData(clock.nowMs());
-    expect(tombstones().map(({ blocks }) => blocks)).toEqual([[], []]);
+    expect(tombstones()).toEqual([]);
   });
 });
 
@@ -307,23 +285,6 @@ describe('the disk in an object', () => {
   });
 });
 
-describe('a change to one version of an object', () => {
-  it('never affects another version, however often it is retried', async () => {
-    await makeBox();
-    const [seen, later] = [upload(), upload()];
-    await service.commit(seen);
-    const removal = { ...place, upload: seen.upload, conditions: {} };
-    const change = { ...removal, headers: { 'x-object-meta-of': 'the first' }, contentType: null, deleteAt: null };
-    table.fault = () => 'answer is lost';
-    await expect(service.remove(removal)).rejects.toMatchObject({ code: 'timeout' });
-    table.fault = () => 'none';
-    await service.commit(later);
-    expect(await service.remove(removal)).toBeNull();
-    expect(await service.changeObject(change)).toMatchObject({ etag: seen.etag });
-    expect((await look()).object).toMatchObject({ upload: later.upload, headers: {} });
-  });
-});
-
 describe('an object with an expiry time', () => {
   it('disappears for readers as soon as it expires', async () => {
     await makeBox();
@@ -334,7 +295,6 @@ describe('an object with an expiry time', () => {
     await service.changeObject({
       ...place,
       name: 'kept',
-      upload: kept.upload,
       headers: {},
       contentType: null,
       deleteAt: null,

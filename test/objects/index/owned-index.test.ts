@@ -28,8 +28,7 @@ beforeEach(async () => {
 const isOpen = (generation: Generation) => cluster.record.uploads?.includes(generation);
 const keep = (node: OwnerNode, generations: Generation[], released: Generation[] = []) =>
   node.owner.handle('keepGenerations', { generations, released });
-const remove = ({ name, upload }: UploadCommit) =>
-  a.owner.handle('remove', { ...CONTAINER, name, upload, conditions: {} });
+const remove = ({ name }: UploadCommit) => a.owner.handle('remove', { ...CONTAINER, name, conditions: {} });
 const objectCount = async (node: OwnerNode) =>
   (await node.owner.handle('look', { ...CONTAINER, name: null })).container?.objects;
 const inSeconds = (seconds: number) => cluster.clock.wallMs() / 1000 + seconds;

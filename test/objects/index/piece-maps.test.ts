@@ -93,7 +93,7 @@ it('the generation is opened before an object is read, so a purge of its tombsto
   const resume = a.calls.hold('openUploads');
   const map = mapRanges(files, [image]);
   await settle();
-  await files('remove', { ...image.key, upload: image.upload, conditions: {} });
+  await files('remove', { ...image.key, conditions: {} });
   resume();
   expect(await map).toBe('stale');
 
@@ -108,7 +108,7 @@ it('a list that is dismantled meanwhile gives an error, not a shorter disk', asy
   const pages = vi.spyOn(PieceLists.prototype, 'page').mockImplementationOnce(async (request) => {
     pages.mockRestore();
     const page = await files('pieces', request);
-    await files('remove', { ...image.key, upload: image.upload, conditions: {} });
+    await files('remove', { ...image.key, conditions: {} });
     cluster.clock.advance(1);
     await files('giveUpGraves', {});
     return page;

@@ -29,7 +29,7 @@ it.each(['current', 'old'])(
     await call('copySnapshot', { ...(await index.node.upload('a')), snapshotId: index.cluster.snapshot() });
     await call('changeContainer', { ...change, isVersioning: true, lock: {} });
     await call('changeAttributes', { ...PLACE, change: { hasLegalHold: true } });
-    if (age === 'old') await call('remove', { ...PLACE, upload: '', conditions: {} });
+    if (age === 'old') await call('remove', { ...PLACE, conditions: {} });
     index.restart();
     await expectLocked();
 

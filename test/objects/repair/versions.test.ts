@@ -28,7 +28,7 @@ beforeEach(async () => {
   await call('layOut', { ...PLACE, upload: first.upload, reading: 'raw', disk: null });
   results.push(await call('copySnapshot', { ...(await index.node.upload('a')), snapshotId: index.cluster.snapshot() }));
   results.push(await call('commit', await index.node.upload('a')));
-  results.push(await call('remove', { ...PLACE, upload: '', conditions: {} }));
+  results.push(await call('remove', { ...PLACE, conditions: {} }));
   numbers = results.map((result) => (result as { version: number }).version);
   await index.checkpoint();
 });

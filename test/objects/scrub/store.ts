@@ -1,4 +1,5 @@
 /** Objects and snapshots in memory, with the means to damage their blocks. */
+
 import { expect } from 'vitest';
 import { type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type NodeStore, type ObjectName, openMemoryStore } from '../../../src/blocker/index.ts';
@@ -17,6 +18,7 @@ import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld, signedIn } from '../../gateway/swift/world.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
+import { putOldObject } from '../old-objects.ts';
 import { TestClock } from '../support.ts';
 
 const tokens = await signedIn();
@@ -27,7 +29,6 @@ export const keyOf = (name: string) => ({ account: 'demo', container: 'box', nam
 type BlockContent = string | ObjectName | { base: ObjectName; writes: (UnitRange & { text: string })[] };
 
 export class StoreFixture {
-  isAtLevel4 = true;
   readonly clock = new TestClock();
   readonly harness = new RegistryHarness();
   readonly registry = this.harness.registry;
@@ -48,12 +49,12 @@ export class StoreFixture {
   onRead: () => void = () => undefined;
   private lastId = 1_000_000;
 
-  private constructor(level: number, blockStore: NodeStore) {
-    this.world = newWorld(this.clock, { blockStore, damage: this.damageRecord, supports: async () => this.isAtLevel4 });
+  private constructor(blockStore: NodeStore) {
+    this.world = newWorld(this.clock, { blockStore, damage: this.damageRecord });
     this.store = blockStore;
     this.index = this.world.objects;
     this.harness.startNode('n1');
-    this.harness.do({ type: 'raiseLevel', level });
+    this.harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
     this.damageRecord.replace(this.registry.damageEntries());
     this.registry.onChange((change) => {
       if (change.kind === 'damage') this.damageRecord.update(change.entry, change.isDropped);
@@ -66,8 +67,8 @@ export class StoreFixture {
     };
   }
 
-  static async create(level: number = LATEST_LEVEL, blockStore = openMemoryStore()): Promise<StoreFixture> {
-    const fixture = new StoreFixture(level, blockStore);
+  static async create(blockStore = openMemoryStore()): Promise<StoreFixture> {
+    const fixture = new StoreFixture(blockStore);
     await fixture.request('PUT', '');
     return fixture;
   }
@@ -86,11 +87,9 @@ export class StoreFixture {
     expect((await this.request('PUT', name, body, headers)).status).toBe(201);
   }
 
-  /** Stores an object as version 0.3.0 does. */
+  /** Stores an object as version 0.3.0 did. */
   async putOld(name: string, body: Uint8Array): Promise<void> {
-    this.isAtLevel4 = false;
-    await this.put(name, body, { 'x-object-meta-colour': 'blue' });
-    this.isAtLevel4 = true;
+    await putOldObject(this.world, keyOf(name), body, { headers: { 'x-object-meta-colour': 'blue' } });
   }
 
   async record(name: string) {

@@ -1,7 +1,6 @@
 /** What moves within a bucket cost, and what the trash keeps and purges of moved and deleted files. */
 import { describe, expect, it } from 'vitest';
 import { MAX_FREE_MOVES } from '../../../src/objects/index/move-links.ts';
-import { newSession } from '../../gateway/swift/session.ts';
 import { BOX, HOUR_MS, newTrash } from './fixture.ts';
 
 describe('a move', () => {
@@ -24,7 +23,7 @@ describe('a move', () => {
     expect([(await restore(`&at=${at}`)).restored, await read('a'), await usage()]).toEqual([1, 'newer', [13, 3]]);
   });
 
-  it('is charged for a copy, for another bucket, and below level 7', async () => {
+  it('is charged for a copy, and for another bucket', async () => {
     const { put, move, owner, usage } = await newTrash();
     await owner('PUT', '/other');
     await put('a', 'text');
@@ -32,18 +31,6 @@ describe('a move', () => {
     await owner('COPY', '/box/b', { destination: 'box/copy' });
     await owner('MOVE', '/box/b', { destination: 'other/b' });
     expect(await usage()).toEqual([12, 4]);
-
-    const released = await newSession({ 'x-versions-enabled': 'true' }, { level: () => 6 });
-    await released.put('a', 'text');
-    await released.owner('MOVE', '/box/a', { destination: 'box/b' });
-    await released.owner('DELETE', '/box/b', { 'x-deletion-id': 'ignored' });
-    expect((await released.objects.look({ ...BOX, name: null })).container).toMatchObject({ versionBytes: 8 });
-    const records = (await released.versions()).map(({ name, version_id }) =>
-      released.objects.findVersion({ ...BOX, name, version: Number(version_id) }),
-    );
-    expect(JSON.stringify(await Promise.all(records))).not.toMatch(/movedFrom|movedTo|isUncharged|deletion/);
-    const listing = JSON.parse(String((await released.owner('GET', '/box?trash=list')).body));
-    expect(listing.objects.flatMap(Object.keys)).not.toContain('deletionId');
   });
 
   it('passes its charge back when the later versions are deleted', async () => {

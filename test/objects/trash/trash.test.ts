@@ -1,7 +1,6 @@
 /** The trash of a bucket, through its HTTP API. */
 import { describe, expect, it, vi } from 'vitest';
 import { encodeLifecycle, type LifecycleRule } from '../../../src/objects/lifecycle/rules.ts';
-import { newSession } from '../../gateway/swift/session.ts';
 import { BOX, HOUR_MS, newTrash } from './fixture.ts';
 
 const rules = (rule: Partial<LifecycleRule>) =>
@@ -81,20 +80,6 @@ describe('the retention', () => {
     expect(await call('GET', '')).toMatchObject({ retentionSeconds: 864_000, lifecycleRules: ['r'] });
     expect((await call('GET', '=list')).objects[0].expiresAt).toBe('2026-01-03T00:00:00.000Z');
   });
-
-  it('is refused below level 6, where records keep their released form', async () => {
-    const { owner, put, objects, versions } = await newSession({ 'x-versions-enabled': 'true' }, { level: () => 5 });
-    for (const query of ['set&retention=5', 'restore', 'empty'])
-      expect((await owner('POST', `/box?trash=${query}`)).status).toBe(501);
-    await put('a', 'text', { 'x-object-sharing': 'read=other' });
-    await owner('POST', '/box/a');
-    await owner('MOVE', '/box/a', { destination: 'box/b' });
-    const records = (await versions()).map(({ name, version_id }) =>
-      objects.findVersion({ ...BOX, name, version: Number(version_id) }),
-    );
-    expect(records).toHaveLength(3);
-    expect(JSON.stringify(await Promise.all(records))).not.toMatch(/isMoved|sharedPath|writtenAtMs/);
-  });
 });
 
 describe('the list', () => {
@@ -116,7 +101,7 @@ describe('the list', () => {
   it('pages through many names and through one name with many versions', async () => {
     const { put, objects, table, deleted, call, all, restore, empty, read, moment, keyLetters } = await newTrash();
     const names = ['a', ...Array.from({ length: 140 }, (_, each) => `d/${100 + each}`), 'e'];
-    const remove = (name: string) => objects.remove({ ...BOX, name, upload: '', conditions: {} });
+    const remove = (name: string) => objects.remove({ ...BOX, name, conditions: {} });
     for (const name of names) await put(name, '');
     const at = moment();
     for (const name of [...names, ...Array(399).fill('a')]) await remove(name);

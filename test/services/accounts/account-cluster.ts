@@ -113,7 +113,6 @@ export async function newAccountCluster(
     }),
     authentication,
     names,
-    level: () => registry.level,
     credentialService: {
       change: (call) => credentials.change(call),
       reset: (reset) => credentials.reset(reset),
@@ -124,7 +123,6 @@ export async function newAccountCluster(
         return credentials.people;
       },
     },
-    supports: async () => registry.level >= 4,
   });
   const pages = (await blockStore.takeOver(0xffff as VolumeId, 1 as Epoch, true)).store;
   const mapOptions = {

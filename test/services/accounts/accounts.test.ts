@@ -24,8 +24,8 @@ const ACCOUNT_METADATA: Request = {
 let cluster: AccountCluster;
 let anna: RequestHeaders;
 
-async function start(level?: number): Promise<void> {
-  cluster = await newAccountCluster(level);
+async function start(): Promise<void> {
+  cluster = await newAccountCluster();
   anna = await cluster.addUser('demo:anna');
 }
 
@@ -173,9 +173,9 @@ describe('an account whose last user is removed', () => {
   );
 });
 
-describe.each([3, 4])('at feature level %d', (level) => {
+describe('an account with objects and volumes', () => {
   beforeEach(async () => {
-    await start(level);
+    await start();
     await fill();
     await cluster.admin.request('createVolume', {
       body: { name: 'vm', size: 512, account: 'demo', labels: { tier: 'fast' } },
@@ -198,7 +198,7 @@ describe.each([3, 4])('at feature level %d', (level) => {
 
   it('a purge deletes users, objects and metadata in bounded steps, and keeps volumes and other accounts', async () => {
     await cluster.store(anna, { method: 'POST', path: 'demo/box', headers: SHARED });
-    expect(await claimant()).toBe(level === 4 ? 'demo' : null);
+    expect(await claimant()).toBe('demo');
     const bob = await cluster.addUser('demo2:bob');
     await cluster.store(
       bob,
@@ -261,12 +261,11 @@ describe.each([3, 4])('at feature level %d', (level) => {
   it('the list of accounts shows their usage, or null while the object index fails or stalls', async () => {
     await cluster.addUser('idle:bob');
     await removeAnna();
-    const unpackedBytes = level === 3 ? null : 0;
     expect(await cluster.admin.request('listAccounts')).toMatchObject([
-      { account: 'demo', users: 0, volumes: 2, containers: 1, objects: 1, bytes: 6, unpackedBytes },
-      { account: 'idle', users: 1, volumes: 0, containers: 0, objects: 0, bytes: 0, unpackedBytes },
+      { account: 'demo', users: 0, volumes: 2, containers: 1, objects: 1, bytes: 6, unpackedBytes: 0 },
+      { account: 'idle', users: 1, volumes: 0, containers: 0, objects: 0, bytes: 0, unpackedBytes: 0 },
     ]);
-    const call = level === 3 ? 'look' : 'accountUsage';
+    const call = 'accountUsage';
     const unknown = [
       { account: 'demo', volumes: 2, bytes: null },
       { account: 'idle', users: 1, bytes: null },
@@ -277,15 +276,12 @@ describe.each([3, 4])('at feature level %d', (level) => {
     expect(await cluster.finish(cluster.admin.request('listAccounts'))).toMatchObject(unknown);
     const sent = cluster.calls.count(call);
     expect(await cluster.finish(cluster.admin.request('listAccounts'))).toMatchObject(unknown);
-    expect([cluster.calls.count(call), cluster.calls.count(level === 3 ? 'accountUsage' : 'none')]).toEqual([sent, 0]);
+    expect(cluster.calls.count(call)).toBe(sent);
   });
 
-  it('only a generated key gets a fast hash, and only if no 0.3.0 node can read it', async () => {
+  it('only a generated key gets a fast hash', async () => {
     await cluster.addUser('demo:chosen', { key: 'a\tkey for Zoë' });
-    expect(cluster.registry.users().map(({ keyHash }) => keyHash.split(':')[0])).toEqual([
-      level === 3 ? 'scrypt' : 'sha256',
-      'scrypt',
-    ]);
+    expect(cluster.registry.users().map(({ keyHash }) => keyHash.split(':')[0])).toEqual(['sha256', 'scrypt']);
   });
 });
 

@@ -22,8 +22,8 @@ async function* bodyOf(content: string, end?: Promise<void>) {
   await end;
 }
 
-async function setUp(level?: number) {
-  const cluster = await newAccountCluster(level);
+async function setUp() {
+  const cluster = await newAccountCluster();
   const { swift, clock, registry, authentication } = cluster;
   const s3 = new S3(cluster.core, { domain: null });
   const anna = await cluster.addUser('demo:anna');
@@ -142,7 +142,7 @@ describe('a named key', () => {
     expect([await key.works(), names()]).toEqual([false, ['default']]);
   });
 
-  it('needs valid input and feature level 6, and no refusal reaches the Raft log', async () => {
+  it('needs valid input, and no refusal reaches the Raft log', async () => {
     const { anna, status, calls } = await setUp();
     const lifetimes = [0, 1.5, 1e12, '1'].map((expiresInSeconds) => ({ expiresInSeconds }));
     for (const body of [{ readonly: true }, { readOnly: 1 }, { bucket: '' }, { bucket: 'a/b' }, [], 7, ...lifetimes])
@@ -151,8 +151,6 @@ describe('a named key', () => {
       expect(await status(anna, `PUT keys/${name}`)).toBe(400);
     expect([await status(anna, 'DELETE keys/k'), await status({}, 'GET keys')]).toEqual([404, 401]);
     expect(calls.count('changeCredentials')).toBe(0);
-    const old = await setUp(5);
-    expect([await old.status(old.anna, 'PUT keys/k'), await old.status(old.anna, 'GET whoami')]).toEqual([501, 200]);
   });
 });
 

@@ -9,7 +9,7 @@ import { OwnerCluster } from '../../objects/owner-cluster.ts';
 import { settle } from '../../objects/support.ts';
 
 /** Runs on node `here`. The first request to node `gone` fails, and ends that node's ownership. */
-async function withOwner(name: string, level: number) {
+async function withOwner(name: string) {
   const cluster = new OwnerCluster();
   const owner = cluster.start(name);
   await owner.owner.own();
@@ -26,7 +26,6 @@ async function withOwner(name: string, level: number) {
     clock: cluster.clock,
     registry: {
       table: () => cluster.record,
-      level,
       nodes: () => [],
       users: () => [],
       onChange: () => undefined,
@@ -44,28 +43,15 @@ async function withOwner(name: string, level: number) {
 }
 
 it('checks on this node, and repairs on the owner only if the loss is accepted', async () => {
-  const { maintenance, sent } = await withOwner('there', 4);
+  const { maintenance, sent } = await withOwner('there');
   await maintenance.request('checkObjects');
   await maintenance.request('repairObjects', { body: { acceptLoss: false } });
   await maintenance.request('repairObjects', { body: { acceptLoss: true } });
   expect(sent).toEqual(['checkIndex at here', 'checkIndex at here', 'repairIndex at there']);
 });
 
-it('sends nothing to another node below level 4', async () => {
-  const { maintenance, sent } = await withOwner('there', 3);
-  await expect(maintenance.request('repairObjects', { body: { acceptLoss: true } })).rejects.toMatchObject({
-    code: 'conflict',
-    hint: expect.stringContaining('node there'),
-  });
-  await maintenance.request('checkObjects');
-  expect(sent).toEqual(['checkIndex at here']);
-  expect(
-    await (await withOwner('here', 3)).maintenance.request('repairObjects', { body: { acceptLoss: true } }),
-  ).toMatchObject({ ok: true });
-});
-
 it('repairs on this node when the owner has died', async () => {
-  const { cluster, maintenance, sent } = await withOwner('gone', 4);
+  const { cluster, maintenance, sent } = await withOwner('gone');
   const repaired = maintenance.request('repairObjects', { body: { acceptLoss: true } });
   await settle();
   await cluster.run(1000);
@@ -74,7 +60,7 @@ it('repairs on this node when the owner has died', async () => {
 });
 
 it('reports the progress of the owner while a repair runs there', async () => {
-  const { maintenance, scan } = await withOwner('there', 4);
+  const { maintenance, scan } = await withOwner('there');
   const { promise, resolve } = Promise.withResolvers<void>();
   scan.ended = promise;
   const repaired = maintenance.request('repairObjects', { body: { acceptLoss: true } });

@@ -29,12 +29,3 @@ it('sets, shows and enforces a quota, and a purge removes it with all versions',
   await cluster.addUser('demo:bert');
   expect(await admin.request('getQuota', { account })).toMatchObject({ usedObjects: 0, quotaObjects: null });
 });
-
-it('refuses a quota below feature level 4', async () => {
-  const cluster = await newAccountCluster(3);
-  await cluster.addUser('demo:anna');
-  await expect(cluster.admin.request('setQuota', { account, body: { bytes: 10 } })).rejects.toMatchObject({
-    code: 'conflict',
-    hint: expect.stringContaining('cluster upgrade --finish'),
-  });
-});

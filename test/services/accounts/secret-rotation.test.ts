@@ -1,20 +1,22 @@
 /** The S3 keys of users, and `cluster rotate-secret`, through the admin handlers and the object gateway. */
+
 import { expect, it } from 'vitest';
 import type { S3KeysView } from '../../../src/api/admin.ts';
-import { signToken } from '../../../src/objects/auth/tokens.ts';
+import { hashGeneratedKey } from '../../../src/objects/auth/keys.ts';
+import { fingerprintKey, signToken } from '../../../src/objects/auth/tokens.ts';
 import { propose } from '../../../src/registry/index.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';
 
 it('refuses cached tokens, and tokens signed with the old secret, as soon as it returns', async () => {
   const cluster = await newAccountCluster();
   const anna = await cluster.addUser('demo:anna');
-  // A token that can be forged from a backup, in the format of 0.3.0 and without an expiry.
+  // A token that can be forged from a backup, without an expiry.
   const claims = {
     account: 'demo',
     user: 'anna',
     issuedAtMs: Number.MAX_SAFE_INTEGER,
     expiresAtMs: Number.MAX_SAFE_INTEGER,
-    keySign: null,
+    keySign: fingerprintKey(cluster.registry.tokenSecret!, cluster.registry.user('demo', 'anna')!.keyHash),
   };
   const forged = { 'x-auth-token': signToken(cluster.registry.tokenSecret!, claims) };
   const statuses = (...tokens: (typeof anna)[]) =>
@@ -32,20 +34,12 @@ async function userOf({ authentication }: AccountCluster, { accessKey, secretKey
   return typeof signer === 'string' ? signer : signer.identity.user;
 }
 
-it('issues S3 keys to the users of an upgraded cluster, and none before the upgrade', async () => {
-  const cluster = await newAccountCluster(3);
-  await cluster.addUser('demo:anna');
-  await cluster.addUser('demo:bob');
-  expect(await cluster.finish(cluster.admin.request('changeKey', { ...ANNA, body: { key: null } }))).not.toHaveProperty(
-    's3',
-  );
-  const needsUpgrade = { hint: expect.stringContaining('cluster upgrade --finish') };
-  await expect(cluster.admin.request('issueS3Keys', ANNA)).rejects.toMatchObject(needsUpgrade);
-  await expect(cluster.admin.request('rotateS3Secret')).rejects.toMatchObject(needsUpgrade);
-
-  const addresses = { peerId: 'peer', controlAddresses: [], dataAddresses: [] };
-  await propose(cluster.raft, { type: 'startNode', name: 'n1', ...addresses, version: '0.4.0' });
-  await propose(cluster.raft, { type: 'raiseLevel', level: 4 });
+it('issues S3 keys to users who were added before the cluster had an S3 secret', async () => {
+  const cluster = await newAccountCluster();
+  for (const name of ['anna', 'bob']) {
+    const user = { account: 'demo', name, role: 'owner', keyHash: hashGeneratedKey(name), changedAtMs: 0 } as const;
+    await propose(cluster.raft, { type: 'addUser', user, tokenSecret: 'ab'.repeat(32) });
+  }
   expect(await cluster.authentication.identifySigner('demo~anna', () => true)).toBe('unknown');
   // Both requests find no secret, and propose one.
   const issued = await Promise.all(

@@ -91,9 +91,3 @@ it('refuses a change of keys and an upload that were admitted before the suspens
   const late = credentials.change({ by, idempotencyKey: null, change: { kind: 'addMember', name: 'eve' } });
   await expect(finish(late)).rejects.toMatchObject({ code: 'forbidden' });
 });
-
-it('needs feature level 6', async () => {
-  const { addUser, admin } = await newAccountCluster(5);
-  await addUser('demo:anna');
-  await expect(admin.request('suspendUser', { account: 'demo', user: 'anna' })).rejects.toThrow(/level 6/);
-});

@@ -6,7 +6,7 @@ import { newSlowCluster } from '../slow-cluster.ts';
 
 it('changes the account of a vacant name, but not once it has a user', async () => {
   const { cluster, time, commit } = await newSlowCluster(LATEST_LEVEL);
-  const files = whileVacant(cluster.log.registry, cluster.nodes.get('n1')!.gateway.ask);
+  const files = whileVacant(cluster.nodes.get('n1')!.gateway.ask);
   async function setQuota(bytes: number) {
     await time.until(files('changeAccount', { account: 'lab', headers: {}, quota: { bytes, objects: null } }));
     return (await time.until(files('look', { account: 'lab', container: null, name: null }))).account?.quota?.bytes;

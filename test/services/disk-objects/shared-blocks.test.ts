@@ -1,4 +1,5 @@
 /** The content of volumes that are cloned from objects and large objects, and the blocks that a clone writes. */
+
 import { randomBytes } from 'node:crypto';
 import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
@@ -7,6 +8,7 @@ import { PageCache } from '../../../src/mapper/index.ts';
 import { prefixEnd, TOMBSTONES } from '../../../src/objects/core/keys.ts';
 import { readSnapshot } from '../../../src/volume/index.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
+import { putOldObject } from '../../objects/old-objects.ts';
 import { type AccountCluster, newAccountCluster } from '../accounts/account-cluster.ts';
 
 const BLOCK_BYTES = 4 << 20;
@@ -18,8 +20,8 @@ const DYNAMIC = { 'x-object-manifest': 'segments/part' };
 let cluster: AccountCluster;
 let anna: RequestHeaders;
 
-async function start(level?: number): Promise<void> {
-  cluster = await newAccountCluster(level);
+async function start(): Promise<void> {
+  cluster = await newAccountCluster();
   anna = await cluster.addUser('demo:anna');
   await cluster.store(anna, { method: 'PUT', path: 'demo/images' }, { method: 'PUT', path: 'demo/segments' });
 }
@@ -54,14 +56,13 @@ async function cloneAndCompare(...expected: Uint8Array[]): Promise<number> {
   return writes.mock.calls.length;
 }
 
-it('at feature level 3, a small object is copied, because its map would need placed entries', async () => {
-  await start(3);
-  await put('images/first', TAIL);
-  await put('images/disk', TAIL);
+it('a small object of version 0.3.0 is copied if its blocks do not begin at index 0', async () => {
+  await start();
+  await putOldObject(cluster, { account: 'demo', container: 'images', name: 'disk' }, TAIL, { first: 1 });
   expect([await cloneAndCompare(TAIL), cluster.calls.count('mapPieces')]).toEqual([1, 0]);
 });
 
-describe('at feature level 4', () => {
+describe('with pieces', () => {
   beforeEach(() => start());
 
   it('a clone shares the blocks of a deduplicated, sparse object', async () => {

@@ -86,7 +86,7 @@ it('opens an account that the operator has linked, but never as a superuser or f
   ]);
 });
 
-it('creates no account without its quota, during a recovery or a restore, or below level 7', async () => {
+it('creates no account without its quota, or during a recovery or a restore', async () => {
   const { issue, statusOf, objects, registry, access } = await setUp();
   vi.spyOn(objects, 'changeAccount').mockRejectedValueOnce(new ArchipelagoError('no-space', 'full'));
   expect(await statusOf(issue())).toBe(507);
@@ -94,11 +94,6 @@ it('creates no account without its quota, during a recovery or a restore, or bel
   expect(await statusOf(issue())).toBe(503);
   await access.propose({ type: 'beginSiteRestore', startedAt: access.now(), clusterId: 'c', scheduleIds: [] });
   expect([await statusOf(issue()), registry.users()]).toEqual([503, []]);
-  // The purge of a 0.6.0 node does not block the name.
-  const [older, previous] = [await setUp(5), await setUp(6)];
-  expect([await older.statusOf(older.issue()), await previous.statusOf(previous.issue())]).toEqual([501, 501]);
-  await linkProject(previous);
-  expect(await previous.statusOf(previous.issue())).toBe(204);
 });
 
 it('creates no account on a standby until the site restore after its promotion', async () => {

@@ -22,8 +22,8 @@ export const HOME = `/v1/AUTH_${PROJECT}`;
 
 export const fernetToken = (serial: number): string => `gAAAAAB${String(serial).padStart(176, 'x')}`;
 
-export async function setUp(level?: number) {
-  const cluster = await newAccountCluster(level);
+export async function setUp() {
+  const cluster = await newAccountCluster();
   const { clock } = cluster;
   const documents = new Map<string, object>();
   let serial = 0;

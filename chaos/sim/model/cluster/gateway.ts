@@ -5,7 +5,7 @@
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
 import { retrying } from '../../../../src/cluster/index-client.ts';
-import { type GatewayControlMethods, gatewayFeatureCheck } from '../../../../src/cluster/objects-methods.ts';
+import type { GatewayControlMethods } from '../../../../src/cluster/objects-methods.ts';
 import type { IndexCall } from '../../../../src/cluster/protocol.ts';
 import type { NodeConfig } from '../../../../src/daemon/config.ts';
 import type { HttpResponse } from '../../../../src/gateway/object-http/exchange.ts';
@@ -14,7 +14,7 @@ import { Swift } from '../../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { s3KeysOf } from '../../../../src/objects/auth/access-keys.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
-import { signToken } from '../../../../src/objects/auth/tokens.ts';
+import { fingerprintKey, signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
 import { GatewayGenerations, type IndexCaller, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
@@ -41,7 +41,7 @@ const TOKEN = signToken(SECRET, {
   user: OPERATOR.name,
   issuedAtMs: 0,
   expiresAtMs: Number.MAX_SAFE_INTEGER,
-  keySign: null,
+  keySign: fingerprintKey(SECRET, OPERATOR.keyHash),
 });
 
 export interface GatewayOptions {
@@ -103,7 +103,6 @@ export class Gateway {
       blockStore,
       pageCache,
       index: objectCalls(this.ask),
-      supports: gatewayFeatureCheck(ask),
       names: new GatewayGenerations(this.ask, clock, silentLog),
       clock,
       uploadBytes: 128 << 20,

@@ -16,7 +16,7 @@ export function addAccessCommands(program: Command, session: CliSession): void {
     details:
       "The client is the common name (CN) in its certificate. The grant replaces the client's previous one. It " +
       'follows a rename, and does not apply to clones. Clients of the Unix socket or of a port with nbd.insecure ' +
-      'need no grant. Requires feature level 4.',
+      'need no grant.',
     options: [
       new Option('--read-only', 'allow only reads'),
       new Option('--snapshots', 'also allow reading all present and future snapshots of the volume'),

@@ -54,7 +54,6 @@ export function addAccountCommands(program: Command, session: CliSession): void 
         operator: options.operator === true,
         member: options.member === true,
         key: keyFrom(options.keyFile),
-        // Omitted unless set, because older nodes reject the field.
         reuse: options.reuse,
       };
       const view = await api('addUser', { body });
@@ -157,7 +156,7 @@ function addS3Command(account: Command, session: CliSession): void {
     summary: "Print a user's S3 keys and client settings",
     details:
       `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
-      'The secret key changes only with `account key` and `cluster rotate-secret --s3`. Requires feature level 4.',
+      'The secret key changes only with `account key` and `cluster rotate-secret --s3`.',
     options: [userOption()],
     examples: ['account s3 demo:anna', 'account s3 demo --json'],
     async run({ args, options, api }) {

@@ -13,7 +13,7 @@ export function addSsoCommands(account: Command, session: CliSession): void {
     summary: 'Let a person sign in as a user',
     details:
       `${USER_SYNTAX} The subject is the provider's \`sub\` claim, which the sign-in page shows to a person ` +
-      'without a user. Requires feature level 6.',
+      'without a user.',
     options: [
       userOption(),
       new Option('--issuer <url>', "the provider (default: the node's files.oidc.issuer)"),

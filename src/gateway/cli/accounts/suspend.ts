@@ -12,7 +12,7 @@ export function addSuspensionCommands(account: Command, session: CliSession): vo
     details:
       `${USER_SYNTAX} An address from \`account sso ls\` works too. ` +
       "While an account admin is suspended, the account's temporary URLs are refused. " +
-      'While all are, so are its links, shares, public buckets and members. Requires feature level 6.',
+      'While all are, so are its links, shares, public buckets and members.',
     options: [userOption()],
     examples: ['account suspend demo:anna', 'account suspend anna@example.org'],
     async run({ args, options, api }) {

@@ -25,10 +25,10 @@ export function addTokenCommands(program: Command, session: CliSession): void {
     summary: 'Create a token with a role',
     details:
       'The `reader` role sees the status, lists and metrics. The `operator` role also manages volumes, ' +
-      'and clones the objects of the buckets that --bucket lists (feature level 7). ' +
+      'and clones the objects of the buckets that --bucket lists. ' +
       'That list cannot be changed later. ' +
       'The `admin` role can do everything. ' +
-      'The token is printed once, and works on every node that has http.listen. Requires feature level 4.',
+      'The token is printed once, and works on every node that has http.listen.',
     options: [
       new Option('--role <role>', 'what the token may do').choices(ROLES).makeOptionMandatory(),
       new Option('--expires <time>', 'token lifetime, such as 12h or 4w (default: never expires)'),

@@ -29,7 +29,7 @@ export async function readClientSecret({ clientSecretFile: file }: OidcSettings)
 
 /** Returns the methods in the order in which to try them. */
 export function clientMethods(
-  { clientId, clientAuthentication = 'auto' }: OidcSettings,
+  { clientId, clientAuthentication }: OidcSettings,
   secret: string | null,
   offered: readonly string[] = ['client_secret_basic', 'client_secret_post'],
 ): ClientMethod[] {

@@ -27,8 +27,8 @@ export const extensionsFor = ({ issuer }: OidcSettings) =>
   issuer.startsWith('http:') ? [oidc.allowInsecureRequests] : [];
 
 /**
- * Version 0.6.0 ignored the proxy, so a node may have one for its backups that cannot reach an internal provider. Both
- * routes are therefore tried, and first the one that has worked before.
+ * A node may have a proxy for its backups that cannot reach an internal provider. Both routes are therefore tried, and
+ * first the one that has worked before.
  */
 export async function discover({ settings, env, transport }: DiscoveryOptions, last?: Discovery): Promise<Discovery> {
   const trust = settings.caFile ? await loadCaBundle(settings.caFile, 'files.oidc.caFile') : undefined;

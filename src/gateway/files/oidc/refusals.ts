@@ -8,7 +8,6 @@ const REFUSALS = {
   'not-linked': [403, 'You have no account here yet. To get one, send your administrator this ID:'],
   suspended: [403, 'Your access is suspended. Contact your administrator.'],
   recovering: [409, 'No account can be created until a recovery has finished. Try again later.'],
-  'needs-upgrade': [501, 'Single sign-on is not available until the upgrade of this service has finished.'],
   // A load balancer may take 502 and 503 for a failure of the node.
   'provider-failed': [424, 'The sign-in service is not working. Try again, or contact your administrator.'],
   'rate-limited': [429, 'Too many people are signing in. Try again.'],

@@ -1,4 +1,4 @@
-/** The section `[files.oidc]` of node.toml. After an upgrade, a control process of 0.6.0 omits the optional keys. */
+/** The section `[files.oidc]` of node.toml. */
 
 export type ClaimValue = string | number | boolean;
 
@@ -6,11 +6,11 @@ export interface OidcSettings {
   readonly issuer: string;
   readonly clientId: string;
   readonly clientSecretFile: string | null;
-  readonly clientAuthentication?: 'auto' | 'client_secret_basic' | 'client_secret_post';
-  readonly caFile?: string | null;
+  readonly clientAuthentication: 'auto' | 'client_secret_basic' | 'client_secret_post';
+  readonly caFile: string | null;
   readonly scopes: readonly string[];
   readonly label: string;
-  readonly shareByAddress?: boolean;
+  readonly shareByAddress: boolean;
   readonly newAccounts: {
     readonly claim: string;
     readonly value: ClaimValue | readonly ClaimValue[];

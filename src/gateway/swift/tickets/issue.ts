@@ -39,7 +39,6 @@ export async function issueTicket(request: HttpRequest, caller: Caller): Promise
 
 async function respond(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
   const { core: objectCore, token, identity } = caller;
-  await core.requireObjectFeature(objectCore, 'sessions');
   const { account = identity.account, bucket, ...fields } = await readJson(request.body, TICKET_LIMITS.bodyBytes);
   if (!isName(account, core.MAX_ACCOUNT_NAME_BYTES) || !isName(bucket, core.MAX_CONTAINER_BYTES))
     throw invalid('"account" and "bucket" must be the names of an account and one of its buckets.');

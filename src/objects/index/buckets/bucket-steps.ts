@@ -2,7 +2,7 @@
  * The parts of steps that change bucket claims and configurations. A claim makes a container reachable by its name
  * alone, for anonymous clients and other accounts. It lasts as long as its container.
  */
-import { ArchipelagoError, supports } from '../../../base/index.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import type { ConfigurationName } from '../../buckets/calls.ts';
 import {
   type BucketConfiguration,
@@ -33,8 +33,7 @@ export function isTaken(step: Step, { account, container }: ContainerName): bool
  * because it accompanies changes that revoke access.
  */
 export function claimName(step: Step, place: ContainerName, record: ContainerRecord): ContainerRecord {
-  if (!supports(step.level, 's3') || record.hasClaim || RESERVED_BUCKETS.has(place.container) || isTaken(step, place))
-    return record;
+  if (record.hasClaim || RESERVED_BUCKETS.has(place.container) || isTaken(step, place)) return record;
   step.put(claimEntry(place.container, place.account));
   return { ...record, hasClaim: true };
 }

@@ -82,7 +82,7 @@ export class LifecycleWalk {
     this.advancedMs = service.clock.nowMs();
   }
 
-  /** Does a limited amount of work. Needs feature level 4. Runs must not overlap. */
+  /** Does a limited amount of work. Runs must not overlap. */
   async run(isStopped: () => boolean): Promise<void> {
     const { clock } = this.service.options;
     const { task } = this;

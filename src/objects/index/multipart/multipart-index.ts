@@ -44,13 +44,11 @@ export class MultipartIndex {
       const container = containerOf(step.get(containerKey(key.account, key.container)));
       if (container === null) return refusal('no-container');
       if (step.get(uploadKey(key)) !== null) return null;
-      // Unlike the account's count, this one includes the uploads from before feature level 5.
+      // Unlike the account's count, this one includes the uploads without `metadataBytes`.
       if ((container.uploads ?? 0) >= step.limits.openUploads) return refusal('upload-limit');
       const now = clock.wallMs();
       const empty = { settings, createdAtMs: now, touchedAtMs: now, bytes: 0, revision: 0 };
-      const record = step.countsRecords
-        ? { ...empty, metadataBytes: sizeOf(uploadEntry(uploadKey(key), empty)) }
-        : empty;
+      const record = { ...empty, metadataBytes: sizeOf(uploadEntry(uploadKey(key), empty)) };
       step.grow();
       step.put(uploadEntry(uploadKey(key), record));
       countUploads(step, clock, key, null, record);

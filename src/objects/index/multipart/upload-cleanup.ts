@@ -1,6 +1,6 @@
 /** Aborts abandoned multipart uploads, and removes the parts of those that have ended, a few in each step. */
 
-import { DAY_MS, supports } from '../../../base/index.ts';
+import { DAY_MS } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
 import { configurationKey, type ObjectKey, prefixEnd } from '../../core/keys.ts';
 import { DEFAULT_ACCOUNT_LIMITS } from '../../core/limits.ts';
@@ -35,14 +35,10 @@ export class UploadCleanup {
     this.task = service.maintenance.task('multipart-uploads');
   }
 
-  private get isSupported(): boolean {
-    return supports(this.service.options.level(), 'multipartUploads');
-  }
-
   /** Scans up to `limit` uploads. Returns true if the pass has more. */
   async sweep(limit: number): Promise<boolean> {
     const { clock } = this.service.options;
-    if (clock.nowMs() < this.nextScanMs || !this.isSupported) return false;
+    if (clock.nowMs() < this.nextScanMs) return false;
     const isEnded = this.cursor[0] === ENDED_UPLOADS[0];
     const to = prefixEnd(isEnded ? ENDED_UPLOADS : UPLOADS);
     const { entries, next } = await this.task.scan({ from: this.cursor, to, limit });
@@ -55,7 +51,6 @@ export class UploadCleanup {
 
   /** Removes the parts of all ended uploads without waiting for the next pass. */
   async clearEnded(): Promise<void> {
-    if (!this.isSupported) return;
     for await (const entries of entryPages(this.task, ENDED_UPLOADS))
       await this.task.each(entries, (entry) => this.clear(entry));
   }

@@ -26,7 +26,7 @@ export function chooseCharge(step: Step, entry: PostedRecord, bytes: number): Ch
   if (payer !== undefined) return { isCounted: false, payer };
   if (entry.isCounted || !entry.uploads.every(hasRecord)) return OWN_ACCOUNT;
   // A concurrent upload of the same content may have taken the block.
-  if (entry.uploads.length === 0) return entry.block !== null && step.countsRecords ? NO_CHARGE : OWN_ACCOUNT;
+  if (entry.uploads.length === 0) return entry.block !== null ? NO_CHARGE : OWN_ACCOUNT;
   const states = entry.uploads.map((tag) => readPending(step, tag)?.state ?? 'superseded');
   if (states.includes('open')) return OWN_ACCOUNT;
   // Two clients of one user write one name. The loser's data stays without a charge, as in a tombstone.
@@ -34,9 +34,8 @@ export function chooseCharge(step: Step, entry: PostedRecord, bytes: number): Ch
   return refusal(states.includes('over-quota') ? 'over-quota' : 'unrequested-block');
 }
 
-/** For a stored block that an upload asks for. `pending` is absent below feature level 5. */
-export function adoptCharge(step: Step, entry: PostedRecord, pending: string | undefined): Charge {
-  if (pending === undefined) return OWN_ACCOUNT;
+/** For a stored block that an upload asks for. */
+export function adoptCharge(step: Step, entry: PostedRecord, pending: string): Charge {
   const { isCounted, payer, bytes } = entry;
   const isPaid = isCounted || readPending(step, payer)?.state === 'open';
   return isPaid && !canPay(step, pending, bytes) ? { isCounted, payer } : { isCounted: false, payer: pending };

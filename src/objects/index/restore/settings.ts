@@ -1,5 +1,5 @@
 /** The steps that restore accounts, buckets and shares. Neither quotas nor the limits of accounts apply. */
-import { ArchipelagoError, supports } from '../../../base/index.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import type { BucketIdentity } from '../../backup/calls.ts';
 import { configurationEntry, LOST, revisionOf } from '../../buckets/records.ts';
 import type { Request } from '../../calls.ts';
@@ -112,7 +112,6 @@ export async function restoreShare(service: ObjectService, { bucket, path, after
       isUnused &&
       step.get(linkKey(path.link)) === null &&
       !isFenced(step, key.account, afterResetAtMs) &&
-      (wanted.token === path.link || supports(step.level, 'linkOptions')) &&
       (wanted.isFolder || readObject(step, key, clock).object !== null);
     const link = before?.link || (mayLink ? path.link : '');
     step.grow();

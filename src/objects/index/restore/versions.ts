@@ -4,7 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { ArchipelagoError, assert, type Clock, supports } from '../../../base/index.ts';
+import { ArchipelagoError, assert, type Clock } from '../../../base/index.ts';
 import type { BucketIdentity, NamedVersion, Placement } from '../../backup/calls.ts';
 import type { Request } from '../../calls.ts';
 import { accountEntry, containerEntry, containerOf, snapshotReferenceEntry } from '../../codec.ts';
@@ -64,7 +64,7 @@ export function restoreVersions(service: ObjectService, { bucket, versions }: Re
         return conflict('an object with the same data was deleted meanwhile; repeat the restore');
       const merkle = content.merkle !== undefined && { merkle: content.merkle };
       const final = makeRoom(service, step, key, version, placement, displaced);
-      const settings = isUndoneDeletion(step, version, final)
+      const settings = isUndoneDeletion(version, final)
         ? { ...version.settings, isMoved: true as const }
         : version.settings;
       insert(
@@ -83,8 +83,8 @@ export function restoreVersions(service: ObjectService, { bucket, versions }: Re
  * The backup has the name as deleted, and this cluster has a newer version but not that marker. The user may have
  * restored the file, so the marker must not put its earlier versions into the trash. That of a move does not.
  */
-function isUndoneDeletion(step: Step, { settings, isLatest }: NamedVersion, placement: Absent): boolean {
-  return settings.isMarker === true && isLatest && !placement.isLatest && supports(step.level, 'objectTrash');
+function isUndoneDeletion({ settings, isLatest }: NamedVersion, placement: Absent): boolean {
+  return settings.isMarker === true && isLatest && !placement.isLatest;
 }
 
 export async function restoreDisk(service: ObjectService, request: Request<'restoreDisk'>): Promise<Placement> {

@@ -1,5 +1,3 @@
-/** The parts of steps that keep what a deletion ends for a restore, and remove from it what is revoked meanwhile. */
-import { supports } from '../../../base/index.ts';
 import { accountOf, containerOf } from '../../codec.ts';
 import { accountKey, containerKey } from '../../core/keys.ts';
 import { nextNumber } from '../../core/versions.ts';
@@ -18,7 +16,6 @@ export function afterDeletion(
   { grants = before.grants, link = before.link }: Partial<Pick<SharedPath, 'grants' | 'link'>>,
 ): SharedPath {
   const after = { ...before, grants, link };
-  if (!supports(step.level, 'endedShares')) return after;
   if (containerOf(step.get(containerKey(account, container)))?.versioning !== 'enabled') return after;
   const { lastVersion, accessResetAtMs: resetAtMs = 0 } = accountOf(step.get(accountKey(account))) ?? {};
   // The delete marker of this step may have no number yet.

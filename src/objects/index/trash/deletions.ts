@@ -1,5 +1,5 @@
 /**
- * Purges deleted files, from feature level 7.
+ * Purges deleted files.
  *
  * The delete markers of a name divide its versions into *runs*. A run is the history of one file at that name, and the
  * marker above it is its *end*. A *deleted file* is a run whose end is a deletion, together with the runs that moves

@@ -1,5 +1,3 @@
-/** What a delete marker records for the trash, and the test whether a restore would expose the deleted object. */
-import { supports } from '../../../base/index.ts';
 import { type ObjectKey, objectKey, shareKey } from '../../core/keys.ts';
 import type { ContainerRecord, DeletionFields, ObjectRecord } from '../../core/records.ts';
 import { objectOf } from '../../object-codec.ts';
@@ -21,7 +19,6 @@ export function deletionFields(
   covered: ObjectRecord | null,
   isMove: boolean,
 ): DeletionFields {
-  if (!supports(step.level, 'objectTrash')) return {};
   const isMoved = covered === null ? isMove : covered.isMoved;
   const { sharedPath, readers } = covered ?? (container?.hasShares ? accessBefore(step, key) : {});
   return { ...(isMoved && { isMoved }), ...(sharedPath && { sharedPath }), ...(readers && { readers }) };
@@ -37,8 +34,7 @@ function accessBefore(step: Step, key: ObjectKey): DeletionFields {
   const paths = stored.map((path) => (isFolder ? { ...path, link: beforeDeletion(path).link } : path));
   const location = locationIn(key, paths);
   const [share, readers] = [nearestShare(key.name, location.find), describeReaders(location)];
-  const isRecorded = supports(step.level, 'endedShares') ? readers !== '' : describesHidden(readers);
-  return { ...(share && { sharedPath: share.name }), ...(isRecorded && { readers }) };
+  return { ...(share && { sharedPath: share.name }), ...(readers !== '' && { readers }) };
 }
 
 export function locationIn(key: ObjectKey, paths: readonly SharedPath[]): Location {

@@ -171,8 +171,8 @@ export async function purgeableVersions(
 }
 
 /** `newest` is the current object of a name, or the delete marker in its place. */
-export function isPurgeable(newest: ObjectRecord | null, { horizon, hasAllVersions }: PurgeScope): boolean {
-  return newest !== null && numberOf(newest) <= horizon && (hasAllVersions || isDeletion(newest));
+export function isPurgeable(newest: ObjectRecord | null, { horizon }: PurgeScope): boolean {
+  return newest !== null && numberOf(newest) <= horizon;
 }
 
 export const isDeletion = ({ isMarker, isMoved }: ObjectRecord): boolean => isMarker === true && !isMoved;

@@ -91,10 +91,10 @@ export function undelete(
       const terms = { ...access, mayExpose, ...(to.name !== name && { rights: undefined }) };
       const isShared = state.container?.hasShares || describesHidden(marker.readers ?? '');
       const restored = isShared ? restoreAccess(step, service.clock, to, marker, terms) : UNSHARED;
-      if ('exposedBy' in restored) return access !== undefined && restored;
+      if ('exposedBy' in restored) return restored;
       if (move) moveDeleted(service, step, key, record, move);
       else removeMarkers(service, step, key, record, markers);
-      return access === undefined || restored;
+      return restored;
     });
   };
   return Promise.all(targets.map(undeleteOne));

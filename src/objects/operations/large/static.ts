@@ -68,7 +68,7 @@ export async function putStaticManifest(
   context: RequestContext<ObjectKey>,
   { entries: requested, etag, ...fields }: ManifestUpload,
 ): Promise<Committed> {
-  await checkManifestWriter(context);
+  checkManifestWriter(context);
   enforceEffect(context, 'write');
   const entries: ManifestEntry[] = [];
   const problems: SegmentProblem[][] = [];

@@ -14,7 +14,7 @@ import {
   uploadCharge,
 } from '../../multipart/records.ts';
 import type { ContainerContext } from '../containers.ts';
-import { enforce, enforceListing, isVirtual, requireObjectFeature, whileAuthorized } from '../context.ts';
+import { enforce, enforceListing, isVirtual, whileAuthorized } from '../context.ts';
 import { checkTarget, type ObjectContext, targetOf, writerOf } from '../objects.ts';
 import { checkQuota, freeBytes, withinQuota } from '../quotas.ts';
 import { ObjectError, unlessRefused } from '../types.ts';
@@ -35,7 +35,6 @@ export type StoredPart = Pick<ListedPart, 'etag' | 'checksum' | 'modifiedAtMs'>;
 export async function createUpload(context: ObjectContext, settings: Omit<UploadSettings, 'initiator'>) {
   const { core, resource } = context;
   checkTarget(context, { ...settings.metadata, conditions: {} });
-  await requireObjectFeature(core, 'multipartUploads');
   await checkQuota(context, 0);
   const { writer } = writerOf(context);
   const id = newUploadId(context.wallMs);
@@ -47,7 +46,6 @@ export async function createUpload(context: ObjectContext, settings: Omit<Upload
 /** Authorizes the use of an upload, which need not exist. */
 export async function uploadKeyOf(context: ObjectContext, id: string): Promise<UploadKey> {
   enforce(context, 'write');
-  await requireObjectFeature(context.core, 'multipartUploads');
   if (context.found.container === null) throw new ObjectError('no-container');
   const { account, container, name } = context.resource;
   if (!UPLOAD_ID.test(id) || Buffer.byteLength(name) > MAX_NAME_BYTES) throw new ObjectError('no-upload');
@@ -129,7 +127,6 @@ export async function listUploads(context: ContainerContext, query: ListQuery, i
   const { core, resource, found } = context;
   const { account, container } = resource;
   enforceListing(context, 'read', query, 's3:ListBucketMultipartUploads');
-  await requireObjectFeature(core, 'multipartUploads');
   const rows: (ListedUpload | Subdirectory)[] = [];
   if (isVirtual(core, resource)) return rows;
   if (found.container === null) throw new ObjectError('no-container');

@@ -13,9 +13,9 @@ const PARALLEL_FILES = 16;
 
 export async function emptyTrash(context: ContainerContext, selection: TrashSelection, hasAllVersions: boolean) {
   enforce(context, 'administer', 'write-data');
-  const { range, horizon, hasDeletions } = await openSelection(context, selection);
+  const { range, horizon } = openSelection(context, selection);
   const { account, container } = range;
-  const scope = { account, container, horizon, hasAllVersions, isByRun: hasDeletions && !hasAllVersions };
+  const scope = { account, container, horizon, hasAllVersions, isByRun: !hasAllVersions };
   const { deletionId } = selection;
   const { rows, next } = await context.core.index.purgeableVersions({ ...range, ...scope, deletionId });
   const purge = new Purge(context, scope);

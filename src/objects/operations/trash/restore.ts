@@ -9,7 +9,7 @@ import { forPrefix } from '../../policy/prefixes.ts';
 import { findNewReaders, type Location } from '../../sharing/readers.ts';
 import { CHANGED_AT_ONCE, type RestorableVersion, type UndeleteResult, type Undeletion } from '../../trash/calls.ts';
 import type { ContainerContext } from '../containers.ts';
-import { enforce, inspectOther, isOwner, requireObjectFeature } from '../context.ts';
+import { enforce, inspectOther, isOwner } from '../context.ts';
 import { copyObject } from '../copy.ts';
 import { allowsEffect, enforceEffect } from '../effects.ts';
 import { openNames, rightsAt } from '../moves.ts';
@@ -39,8 +39,6 @@ interface Restore extends RestoreOptions {
   /** Infinite for a selected deletion, whose files no later change can confuse. */
   readonly horizon: number;
   readonly rules: readonly LifecycleRule[];
-  /** The step of an undeletion decides about its exposure, because it may also return the share that prevents it. */
-  readonly returnsAccess: boolean;
   /** Returns a name with the shares of its bucket, which it reads once. */
   locate(name: string): Promise<Location>;
 }
@@ -52,26 +50,18 @@ export async function restoreFromTrash(context: ContainerContext, selection: Tra
   enforce(context, 'administer', 'write-data');
   const { core } = context;
   const { atMs, sinceMs = 0, mayExpose, keepsAccess } = options;
-  if (keepsAccess) await requireObjectFeature(core, 'endedShares');
-  const { range, horizon, hasDeletions } = await openSelection(context, selection);
+  const { range, horizon } = openSelection(context, selection);
   const { account, container } = range;
   const { deletionId: id } = selection;
   const rules = await lifecycleRulesOf(context);
-  const returnsAccess = await core.data.supports('endedShares');
   const access = { keepsAccess, rights: isOwner(context) ? rightsAt(forPrefix(context, '')) : undefined };
   let names: ReturnType<typeof openNames> | undefined;
   const locate = async (name: string) => {
     names ??= openNames(context);
     return (await names)(name).end;
   };
-  const restore = {
-    ...options,
-    rules,
-    returnsAccess,
-    locate,
-    horizon: id === undefined ? horizon : Number.POSITIVE_INFINITY,
-  };
-  const deletions = id !== undefined ? { id } : hasDeletions && atMs === undefined ? 'latest' : undefined;
+  const restore = { ...options, rules, locate, horizon: id === undefined ? horizon : Number.POSITIVE_INFINITY };
+  const deletions = id !== undefined ? { id } : atMs === undefined ? 'latest' : undefined;
   const page = await core.index.restorableVersions({ ...range, atMs, deletions });
   const rows = page.rows.filter((row) => 'name' in row).filter(({ replacedAtMs }) => replacedAtMs >= sinceMs);
   const skipped: SkippedObject[] = [];
@@ -87,11 +77,11 @@ export async function restoreFromTrash(context: ContainerContext, selection: Tra
     });
     await forEachBounded(batchesOf(deleted, CHANGED_AT_ONCE), PARALLEL_CALLS, async (targets) => {
       core.origin?.keepAlive();
-      const request = { account, container, targets, mayExpose, ...(returnsAccess && { access }) };
+      const request = { account, container, targets, mayExpose, access };
       for (const [index, result] of (await core.index.undelete(request)).entries()) {
         const skip = skipOf(result);
         if (skip !== null) skipped.push({ name: targets[index]!.name, ...skip });
-        else if (typeof result === 'object' && 'returned' in result) {
+        else if (result && 'returned' in result) {
           counts.returned += result.returned;
           counts.widened += Number(result.isWidened);
         }
@@ -103,7 +93,7 @@ export async function restoreFromTrash(context: ContainerContext, selection: Tra
 }
 
 function skipOf(result: UndeleteResult): Omit<SkippedObject, 'name'> | null {
-  if (typeof result === 'boolean') return result ? null : { reason: 'changed' };
+  if (result === false) return { reason: 'changed' };
   if ('refused' in result) return { reason: result.refused };
   return 'exposedBy' in result ? { reason: 'would-expose', path: result.exposedBy } : null;
 }
@@ -119,7 +109,6 @@ async function checkOrCopy(bucket: ContainerContext, row: RestorableVersion, res
   if (row.newest > restore.horizon) return { reason: 'changed' };
   const { lostShare } = row;
   const { mayExpose } = restore;
-  if (lostShare !== null && !mayExpose && !restore.returnsAccess) return { reason: 'would-expose', path: lostShare };
   if (lostShare !== null && mayExpose) enforceEffect(context, 'grant-access');
   const segment = row.isManifest ? await missingSegment(context, row.replacedAtMs) : null;
   if (segment !== null) return { reason: 'missing-segment', path: segment };

@@ -2,7 +2,7 @@
 import type { NamedNumber } from '../../core/moves.ts';
 import type { TrashRange } from '../../trash/calls.ts';
 import type { ContainerContext } from '../containers.ts';
-import { enforce, isVirtual, requireObjectFeature, withConditionValues } from '../context.ts';
+import { enforce, isVirtual, withConditionValues } from '../context.ts';
 import type { ObjectContext } from '../objects.ts';
 import { ObjectError } from '../types.ts';
 
@@ -13,7 +13,7 @@ export interface TrashSelection {
   readonly cursor: string;
   /** Names that have changed after this version number are left alone. The default is the account's last number. */
   readonly horizon: number | undefined;
-  /** Selects only what this deletion has removed. It needs feature level 7. */
+  /** Selects only what this deletion has removed. */
   readonly deletionId?: string | undefined;
 }
 
@@ -29,22 +29,18 @@ export interface SkippedObject {
 }
 
 /** Returns the record of the bucket. The request must have been authorized. */
-export async function trashBucketOf({ core, resource, found }: ContainerContext) {
-  await requireObjectFeature(core, 'objectTrash');
+export function trashBucketOf({ core, resource, found }: ContainerContext) {
   if (found.container === null) throw new ObjectError(isVirtual(core, resource) ? 'read-only' : 'no-container');
   return found.container;
 }
 
-export async function openSelection(context: ContainerContext, selection: TrashSelection) {
-  const { prefix, isExact, cursor, horizon, deletionId } = selection;
+export function openSelection(context: ContainerContext, selection: TrashSelection) {
+  const { prefix, isExact, cursor, horizon } = selection;
   enforce(withConditionValues(context, { 's3:prefix': prefix }), 'administer', 's3:ListBucketVersions');
-  await trashBucketOf(context);
-  if (deletionId !== undefined) await requireObjectFeature(context.core, 'renames');
-  // Below that level, the trash has only the last deletion of each free name.
-  const hasDeletions = await context.core.data.supports('renames');
+  trashBucketOf(context);
   const { account, container } = context.resource;
   const range: TrashRange = { account, container, prefix: isExact ? `${prefix}\0` : prefix, cursor };
-  return { range, hasDeletions, horizon: horizon ?? context.found.account?.lastVersion ?? 0 };
+  return { range, horizon: horizon ?? context.found.account?.lastVersion ?? 0 };
 }
 
 /** The context has the version's record only if a policy, which can depend on its tags, or the caller needs it. */

@@ -31,7 +31,7 @@ function usageView(record: AccountRecord | ContainerRecord | null, quota: Quota 
 export async function getTrash(context: ContainerContext) {
   enforce(context, 'administer', 'read-data');
   enforce(context, 'administer', 's3:GetLifecycleConfiguration');
-  const record = await trashBucketOf(context);
+  const record = trashBucketOf(context);
   const [retentionMs, rules] = await Promise.all([retentionOf(context), lifecycleRulesOf(context)]);
   return {
     retentionSeconds: retentionMs && retentionMs / 1000,
@@ -47,7 +47,7 @@ export async function getTrash(context: ContainerContext) {
 export async function setTrash(context: ContainerContext, retentionMs: number | null, isConfirmed: boolean) {
   enforce(context, 'administer');
   enforce(context, 'administer', 's3:PutLifecycleConfiguration');
-  const { versioning } = await trashBucketOf(context);
+  const { versioning } = trashBucketOf(context);
   if (retentionMs !== null && versioning !== 'enabled') enforce(context, 'administer', 's3:PutBucketVersioning');
   const { account, container } = context.resource;
   unlessRefused(await context.core.index.changeRetention({ account, container, retentionMs, isConfirmed }));
@@ -55,10 +55,10 @@ export async function setTrash(context: ContainerContext, retentionMs: number | 
 
 export async function listTrash(context: ContainerContext, selection: TrashSelection, isShallow: boolean) {
   enforce(context, 'administer', 'read-data');
-  const { range, horizon, hasDeletions } = await openSelection(context, selection);
+  const { range, horizon } = openSelection(context, selection);
   const [retentionMs, rules] = await Promise.all([retentionOf(context), lifecycleRulesOf(context)]);
   const { deletionId: id } = selection;
-  const deletions = id !== undefined ? { id } : hasDeletions ? 'all' : undefined;
+  const deletions = id !== undefined ? { id } : 'all';
   const { rows, next } = await context.core.index.restorableVersions({ ...range, isShallow, deletions });
   const objects = rows
     .filter((row) => 'name' in row)

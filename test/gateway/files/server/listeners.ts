@@ -16,8 +16,8 @@ async function listen(handler: ProtocolHandler): Promise<number> {
   return server.port;
 }
 
-export async function startListeners(level?: number) {
-  const cluster = await newAccountCluster(level);
+export async function startListeners() {
+  const cluster = await newAccountCluster();
   const { swift, core, authentication } = cluster;
   const port = await listen(eitherProtocol(new TicketDownloads(core), swift));
   const site = new FilesSite({ swift, host, gateway: { scheme: 'http', host, port, publicUrl: null } });

@@ -59,9 +59,3 @@ it('ends all sessions with a recovery, and in a restored site', async () => {
   await propose(raft, { type: 'recover', incarnation: 1 });
   expect(await gatewayOf('a').identify(token)).toBeNull();
 });
-
-it('refuses sessions and tickets while a node may run the previous version', async () => {
-  const { call, requestTicket } = await startListeners(5);
-  expect((await call('POST', '/v1/session', {}, { user: 'demo:anna', key: 'k' })).status).toBe(501);
-  expect((await requestTicket({ folder: '' })).status).toBe(501);
-});
