@@ -267,7 +267,7 @@ export class Container {
 
   /** Releases the posted blocks. */
   async abortUpload(name: string): Promise<void> {
-    // Version 0.4.0 refuses this, and the blocks expire anyway.
+    // After a failure, the blocks expire by themselves.
     await this.send(name, { method: 'DELETE', query: { hashmap: '' }, retries: 1 }).catch(() => undefined);
   }
 

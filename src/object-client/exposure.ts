@@ -27,17 +27,11 @@ interface ShareRow {
 
 /** Both containers must be in one account. */
 export async function findExposures(source: Container, target: Container, renames: readonly Rename[]) {
-  const { info } = source.session;
   const exposures: Exposure[] = [];
-  if (renames.length === 0 || info.sharing === undefined) return exposures;
-  if (info.moves === undefined) return estimateExposures(source, target, renames);
   for (const names of inRequests(renames)) {
     const response = await source.postMove('check', { bucket: target.name, names });
-    const isDenied = response.status === 403;
     // A user who cannot write to the bucket renames nothing.
-    if (isDenied && headerOf(response, 'x-error-code') !== null) return exposures;
-    // A load balancer may pass the request to a gateway of version 0.5.0.
-    if (isDenied || response.status === 204) return estimateExposures(source, target, renames);
+    if (response.status === 403 && headerOf(response, 'x-error-code') !== null) return exposures;
     const subject = source.path();
     const causes = (jsonOf(subject, expectStatus(subject, response, 200)) as { exposures?: unknown } | null)?.exposures;
     if (!Array.isArray(causes) || causes.length !== names.length) throw unexpectedResponse(subject);
@@ -57,22 +51,6 @@ export function* inRequests<Pair>(renames: readonly Pair[]): Generator<Pair[]> {
     bytes = 0;
   }
   if (batch.length > 0) yield batch;
-}
-
-/** For a gateway of version 0.5.0: each rename from one share to another, or to another bucket, counts. */
-async function estimateExposures(source: Container, target: Container, renames: readonly Rename[]) {
-  const rows = await listSharedPaths(source, '');
-  const byName = new Map(rows?.map((row) => [row.name, row]));
-  const shareOf = (name: string) =>
-    [...Array.from(name.matchAll(/\//g), ({ index }) => [index, index + 1]).flat(), name.length]
-      .map((length) => byName.get(name.slice(0, length)))
-      .findLast((row) => row?.x_object_sharing ?? row?.x_object_allowed_to);
-  const mayExpose = ([from, to]: Rename) => {
-    const share = shareOf(from);
-    if (share === undefined) return rows === null;
-    return source.name !== target.name || (shareOf(to) ?? share) !== share || byName.get(to)?.x_object_public;
-  };
-  return renames.filter(mayExpose).map((rename): Exposure => ({ rename, cause: 'share' }));
 }
 
 /** Returns null if the user may not list them. A recipient sees only the shares that name that user. */

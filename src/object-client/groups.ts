@@ -51,7 +51,7 @@ async function updateGroup(session: Session, name: string, named: string[], revo
   const members = revokes ? withoutGrantees(present, named.length > 0 ? named : present) : withGrantees(present, named);
   const headers = {
     [GROUP_HEADER + name]: toHeader(members.join(',')),
-    ...(session.info.sharing_conditions && { 'x-if-group': toHeader(`${name}=${present.join(',')}`) }),
+    'x-if-group': toHeader(`${name}=${present.join(',')}`),
   };
   const response = await session.send({ method: 'POST', resource: [session.account], query: { update: '' }, headers });
   expectStatus(`the group '${name}'`, response, 202, 204);

@@ -8,8 +8,7 @@ import {
   type Revocation,
 } from '../base/portable.ts';
 import { type Response, type RouteRequest, type Session, utf8 } from './protocol.ts';
-import { amendError, expectStatus, GatewayError, headerOf, jsonOf } from './responses.ts';
-import { cliOnly } from './wording.ts';
+import { amendError, expectStatus, headerOf, jsonOf } from './responses.ts';
 
 interface KeyOptions {
   readonly readOnly: boolean;
@@ -66,12 +65,6 @@ async function call<Result>(
 }
 
 function send(session: Session, method: RouteRequest['method'], route: string, body?: object): Promise<Response> {
-  if (session.info.keys === undefined)
-    throw new GatewayError('unsupported-version', 'the gateway cannot manage keys or members', {
-      hint: [
-        cliOnly('ask the operator to upgrade all nodes to 0.6.0, and to run `archipelago cluster upgrade --finish`'),
-      ],
-    });
   // A page that is served over plain HTTP has no `randomUUID`.
   const id = Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, '0'));
   const headers = { 'idempotency-key': id.join(''), ...(body && { 'content-type': 'application/json' }) };

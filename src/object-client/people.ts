@@ -3,16 +3,13 @@ import { ArchipelagoError, type FoundPerson, isAddress, type PersonLabel } from 
 import { type Response, type RouteRequest, type Session, utf8 } from './protocol.ts';
 import { expectStatus, headerOf, jsonOf } from './responses.ts';
 
-/** Version 0.6.0 takes these routes for foreign accounts, and a lower feature level gives 501. */
-const UNSUPPORTED = [403, 501];
-
-/** The result lacks the names that do not exist, or that the user may not see. It is null if there are no labels. */
+/** The result lacks the names that do not exist, or that the user may not see. It is null for a confined key. */
 export async function fetchLabels(
   session: Session,
   names: readonly string[],
 ): Promise<Map<string, PersonLabel> | null> {
   const response = await post(session, 'people', { names });
-  if (UNSUPPORTED.includes(response.status)) return null;
+  if (response.status === 403) return null;
   const labels = resultOf('cannot show the names', response);
   return new Map(Object.entries(labels as Record<string, PersonLabel>));
 }
@@ -37,10 +34,10 @@ export async function resolveAddresses(session: Session, grantees: readonly stri
   return resolved;
 }
 
-/** Returns null if the gateway or the key cannot hide shares. */
+/** Returns null if the key cannot hide shares. */
 export async function listHiddenShares(session: Session): Promise<string[] | null> {
   const response = await session.sendToRoute('hidden-shares', { method: 'GET', headers: {} });
-  if (UNSUPPORTED.includes(response.status)) return null;
+  if (response.status === 403) return null;
   return resultOf('cannot list the hidden shares', response) as string[];
 }
 

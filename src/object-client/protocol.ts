@@ -31,7 +31,7 @@ export interface StorageRequest extends RouteRequest {
   readonly query?: Readonly<Record<string, string>>;
 }
 
-/** The capabilities at `/info`. A section is absent if the gateway lacks the feature. */
+/** The capabilities at `/info`. */
 export type GatewayInfo = Readonly<Record<string, Readonly<Record<string, unknown>> | undefined>> & {
   readonly pithos: { readonly max_hashes: number };
 };

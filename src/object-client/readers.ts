@@ -3,10 +3,10 @@ import { plural } from '../base/portable.ts';
 import type { Container, Headers } from './container.ts';
 import { inRequests, listSharedPaths } from './exposure.ts';
 import { ignoreCodes } from './failures.ts';
-import { type Session, utf8 } from './protocol.ts';
+import { utf8 } from './protocol.ts';
 import { expectStatus, GatewayError, jsonOf, unexpectedResponse } from './responses.ts';
 import { NO_USER, type ShareRow, sharingHeader } from './share-requests.ts';
-import { type Clause, cliOnly, formatPhrase, type Phrase, phrase } from './wording.ts';
+import { type Clause, formatPhrase, type Phrase, phrase } from './wording.ts';
 
 const MAX_NAMED = 5;
 
@@ -62,14 +62,8 @@ export function listNames(container: Container, items: readonly { readonly name:
   return formatPhrase(listPaths(container, items));
 }
 
-export const canCheckReaders = (session: Session): boolean => session.info.readers !== undefined;
-
-export const canEndShares = (session: Session): boolean => session.info.readers?.ends_shares === true;
-
 export async function findGains(target: Container, check: ArrivalCheck, arrivals: readonly Arrival[]): Promise<Gain[]> {
   const found: Gain[] = [];
-  // Without the capability, the cluster has no shares, or the caller must refuse.
-  if (!canCheckReaders(target.session)) return found;
   for (const names of inRequests(arrivals)) {
     const response = await post(target, 'check', { ...check, names });
     // A user who cannot write to the bucket stores nothing.
@@ -92,16 +86,6 @@ export function describeLeftovers(target: Container, gains: readonly Gain[]): st
     `the shares of these empty paths open the new objects: ${listNames(target, names)}; ` +
     '`archipelago share PATH --revoke` ends a share, and `objects rm --end-shares` does so with a deletion'
   );
-}
-
-export function requireEndingShares(container: Container): void {
-  if (canEndShares(container.session)) return;
-  throw new GatewayError('unsupported-version', 'the gateway cannot end shares together with a deletion', {
-    hint: [
-      'ask the operator to finish the upgrade',
-      cliOnly('until then, use `archipelago share PATH --revoke --recursive`'),
-    ],
-  });
 }
 
 /** Ends the shares that have no object at a file's name, or at and below a folder's prefix. Returns their number. */
@@ -129,7 +113,6 @@ export function listsReaders({ x_object_sharing: share, x_object_public: link }:
 
 /** Keeps a restore at or below the path from returning revoked access, which no listing shows. */
 export async function revokeEnded(container: Container, path: string, revocation: object): Promise<void> {
-  if (!canEndShares(container.session)) return;
   expectStatus(container.path(path), await post(container, 'revoke-ended', { path, ...revocation }), 202);
 }
 

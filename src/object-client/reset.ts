@@ -7,15 +7,11 @@ import { type ClientSession, type SessionOptions, withSession } from './session.
 
 const SUBJECT = 'cannot reset the account';
 /** The gateway sends these only before it changes anything. */
-const REFUSALS = [400, 401, 403, 409, 501];
+const REFUSALS = [400, 401, 403, 409];
 
 /** Refuses what the gateway would refuse, before the user confirms the reset and sees a new key. */
 export async function requireReset(session: ClientSession): Promise<void> {
-  const { info, authUrl, user } = session;
-  if (info.account_reset === undefined)
-    throw new ArchipelagoError('unsupported-version', `the gateway at ${authUrl.origin} cannot reset an account`, {
-      hint: 'ask the operator to replace the keys with `archipelago account key`',
-    });
+  const { user } = session;
   // The holder of a leaked key can use up the request rate, which must neither stop nor delay the reset.
   const response = await session.sendToRoute('whoami', { method: 'GET', retries: 0 }).catch(ignoreCodes('unavailable'));
   if (response?.status !== 200) return;

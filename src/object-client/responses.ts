@@ -116,14 +116,12 @@ const HINTS = new Map<string, string | readonly Clause[]>([
 const PROXY_LIMIT_HINT = 'a proxy before the gateway limits the size of requests; its operator must allow 32 MiB';
 
 export function responseError(subject: Subject, response: Response): ArchipelagoError {
-  const { status, headers, body } = response;
+  const { status, body } = response;
   const [code, fallback] = STATUSES[status] ?? ['io-error', 'the request failed'];
   const isText = status >= 400 && headerOf(response, 'content-type')?.startsWith('text/plain') === true;
   const text = (isText && textOf(body).trim()) || fallback;
   const sentence = abbreviate(text, MAX_MESSAGE_LENGTH).replace(/\.$/, '');
-  // Version 0.5.0 sends no codes, but unlike a proxy it sends a transaction id.
-  const isOldQuota = status === 413 && headers['x-trans-id'] !== undefined;
-  const cause = headerOf(response, 'x-error-code') ?? (isOldQuota ? 'over-quota' : '');
+  const cause = headerOf(response, 'x-error-code') ?? '';
   const refusedWith = (text: string) => phrase`${subject}: ${{ text, status, gatewayCode: cause }}`;
   if (status === 413 && cause === '')
     return new GatewayError('io-error', refusedWith('the request is too large'), { status, hint: PROXY_LIMIT_HINT });

@@ -161,13 +161,17 @@ async function gatewayOfPage(http: HttpClient, authUrl: URL): Promise<URL | null
   }
 }
 
-/** Also rejects version 0.3.0, which would store a hashmap as content, and take a share for a change of metadata. */
+/** Rejects a server that lacks an extension on which the client relies: it would silently ignore some headers. */
 async function readInfo(http: HttpClient, root: URL): Promise<GatewayInfo> {
   const subject = `${root.href}info`;
   const response = await http.send({ method: 'GET', origin: root, path: `${root.pathname}info` });
   const info = jsonOf(subject, expectStatus(subject, response, 200)) as GatewayInfo | null;
-  if (typeof info?.pithos?.max_hashes === 'number') return info;
-  throw new ArchipelagoError('unsupported-version', `the server at ${root.origin} has no hashmaps and no sharing`, {
-    hint: 'ask the operator to upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `rclone`',
-  });
+  if (typeof info?.pithos?.max_hashes === 'number' && info.moves?.needs_no_quota === true) return info;
+  throw new ArchipelagoError(
+    'unsupported-version',
+    `the server at ${root.origin} lacks the extensions that this client needs`,
+    {
+      hint: 'ask the operator to upgrade all nodes and run `archipelago cluster upgrade --finish`, or use `rclone`',
+    },
+  );
 }

@@ -54,8 +54,7 @@ export function updateShare(session: Session, plan: () => Promise<ShareUpdate>):
   return retryUnmet(async () => {
     const { path, headers, expected } = await plan();
     if (Object.keys(headers).length === 0) return;
-    const condition = session.info.sharing_conditions &&
-      expected && { 'x-if-sharing': formatEntries(expected.read, expected.write) };
+    const condition = expected && { 'x-if-sharing': formatEntries(expected.read, expected.write) };
     const resource = [path.account, path.container, path.name];
     const request = { resource, query: { update: '' }, headers: { ...headers, ...condition } };
     expectStatus(path, await session.send({ method: 'POST', ...request }), 202);

@@ -117,7 +117,7 @@ export async function changeShare(
 /** A name without a colon is an account, which may belong to another tenant. */
 export async function memberNameWarnings(session: Session, account: string, entries: readonly string[]) {
   const names = entries.filter((entry) => /^[^:.*][^:]*$/.test(entry));
-  if (names.length === 0 || account !== session.account || session.info.keys === undefined) return [];
+  if (names.length === 0 || account !== session.account) return [];
   return listMembers(session).then(
     (members) =>
       members
@@ -191,10 +191,6 @@ async function grant(session: Session, path: Path, change: ShareChange): Promise
   if (!change.isPublic) return update({});
   const { expiresAfter } = change;
   const kind = (await isFolder(session, path)) ? 'folder' : 'true';
-  if ((kind === 'folder' || expiresAfter !== undefined) && !('public_links' in session.info))
-    throw new ArchipelagoError('unsupported-version', 'the gateway has no links for folders or with an expiry', {
-      hint: 'ask the operator to upgrade the cluster, and to run `archipelago cluster upgrade --finish`',
-    });
   const link = { 'x-object-public': expiresAfter === undefined ? kind : `${kind}; expires-after=${expiresAfter}` };
   // Whichever spelling the user types, a new expiry must apply to the link that the folder has.
   const isLinkedThere = kind === 'folder' && (await getShare(session, otherSpelling(path))).isFolderLink;

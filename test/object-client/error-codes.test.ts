@@ -20,14 +20,13 @@ it('gives every error a code, and no other response', async () => {
   expect(errorResponse(new ArchipelagoError('not-found', 'a block')).headers['x-error-code']).toBe('corrupt');
 });
 
-it("distinguishes a quota, also of version 0.5.0, from a proxy's size limit", async () => {
+it("distinguishes a quota from a proxy's size limit", async () => {
   const { request, sync, write, intercept } = await startGateway();
   await request('PUT', 'box', undefined, { 'x-container-meta-quota-bytes': '1' });
   write({ file: 'too long' });
   const upload = () => sync('file', 'object:/demo/box').catch(({ code, hint }) => `${code}: ${hint}`);
   expect(await upload()).toMatch(/^no-space: .*larger quota/);
   for (const [headers, expected] of [
-    [{ 'x-trans-id': 'tx1' }, /^no-space: .*larger quota/],
     [{ 'x-trans-id': 'tx1', 'x-error-code': 'too-large' }, /^no-space: (?!.*quota)/],
     [{}, /^io-error: a proxy/],
   ] as const) {

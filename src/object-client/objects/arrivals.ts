@@ -12,13 +12,12 @@
  * Invariant: with `keepsHidden`, a hiding share exists before its object or from the same step, and hides no other
  * object.
  */
-import { ArchipelagoError, plural } from '../../base/portable.ts';
+import { plural } from '../../base/portable.ts';
 import type { Container } from '../container.ts';
 import type { Rename } from '../exposure.ts';
 import { warningFor } from '../failures.ts';
 import {
   type ArrivalCheck,
-  canCheckReaders,
   describeLeftovers,
   findGains,
   type Gain,
@@ -71,10 +70,6 @@ export async function prepareArrivals(transfer: Transfer, options: ArrivalOption
       options.onWarning?.(warning);
     return new Set();
   }
-  if (!canCheckReaders(to.container.session) && to.container.session.info.sharing !== undefined)
-    throw new ArchipelagoError('unsupported-version', 'the gateway cannot keep copies hidden', {
-      hint: 'ask the operator to upgrade the cluster',
-    });
   const findAccepted = async () => {
     const gains = await find();
     const open = gains.filter(({ hasNewReaders, canHide }) => hasNewReaders && !canHide);

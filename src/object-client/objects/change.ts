@@ -39,7 +39,7 @@ export interface RemoveOptions extends ChangeOptions {
   /** The id under which the trash lists the objects. The default is a new one. */
   readonly deletionId?: string;
   /** Receives all names before the first is deleted. */
-  onSelect?(names: readonly string[]): void;
+  onSelect?(): void;
 }
 
 /** What a path stands for. */
@@ -168,7 +168,7 @@ async function removeSelected(container: Container, location: ObjectLocation, op
   const { own, below, names } = await select(container, location, options, false);
   const folder = own === 'folder' || below.length > 0 ? location.name : '';
   const headers = deletionHeaders(options.deletionId ?? newDeletionId(), folder);
-  options.onSelect?.(names);
+  options.onSelect?.();
   const deleteOne = (name: string) => container.delete(name, options.versionId, headers);
   // A bulk delete would report the read-only snapshots as missing.
   if (names.length <= PARALLEL_REQUESTS || container.name === 'snapshots')

@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../../base/portable.ts';
 import type { Container } from '../container.ts';
 import { warningFor } from '../failures.ts';
-import { canEndShares, endShares, listNames, listOpenPaths, requireEndingShares } from '../readers.ts';
+import { endShares, listNames, listOpenPaths } from '../readers.ts';
 
 interface ShareOptions {
   readonly endsShares?: boolean;
@@ -19,14 +19,13 @@ export async function withSharesOf(
 ): Promise<number> {
   if (endsShares) return removeWithShares(container, path, remove);
   const count = await remove();
-  if (onWarning === undefined || versionId !== undefined || container.session.info.sharing === undefined) return count;
+  if (onWarning === undefined || versionId !== undefined) return count;
   const warning = await describeRemaining(container, path).catch(warningFor('the shares of the deleted path'));
   if (warning !== null) onWarning(warning);
   return count;
 }
 
 async function removeWithShares(container: Container, path: string, remove: () => Promise<number>): Promise<number> {
-  requireEndingShares(container);
   const count = await remove().catch(async (error) => {
     // An earlier deletion may have left only the shares.
     if (error instanceof ArchipelagoError && error.code === 'not-found' && (await endShares(container, path)) > 0)
@@ -39,7 +38,7 @@ async function removeWithShares(container: Container, path: string, remove: () =
 
 async function describeRemaining(container: Container, path: string): Promise<string | null> {
   const paths = container.name === 'snapshots' ? [] : await listOpenPaths(container, path);
-  return describeOpenPaths(container, paths, remedyFor(container, 'repeat the command with --end-shares to end that'));
+  return describeOpenPaths(container, paths, 'repeat the command with --end-shares to end that');
 }
 
 /** Returns a warning if a shared path below `prefix` had `deleted` objects, and has no `remaining` one. */
@@ -48,20 +47,12 @@ export async function describeEmptiedShares(
   prefix: string,
   names: { readonly deleted: Iterable<string>; readonly remaining: Iterable<string> },
 ): Promise<string | null> {
-  const paths = container.session.info.sharing === undefined ? [] : await listOpenPaths(container, prefix);
+  const paths = await listOpenPaths(container, prefix);
   if (paths.length === 0) return null;
   const [deleted, remaining] = [stemsOf(names.deleted), stemsOf(names.remaining)];
   const emptied = paths.filter(({ name }) => deleted.has(stemOf(name)) && !remaining.has(stemOf(name)));
-  return describeOpenPaths(
-    container,
-    emptied,
-    remedyFor(container, '`archipelago objects rm --recursive --end-shares PATH` ends that'),
-  );
+  return describeOpenPaths(container, emptied, '`archipelago objects rm --recursive --end-shares PATH` ends that');
 }
-
-/** Below feature level 7, the flag is refused. */
-const remedyFor = ({ session }: Container, withFlag: string) =>
-  canEndShares(session) ? withFlag : '`archipelago share PATH --revoke --recursive` ends that';
 
 const stemOf = (name: string) => name.replace(/\/$/, '');
 

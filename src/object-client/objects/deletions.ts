@@ -6,8 +6,7 @@ import type { DeletedView, Query, Trash } from './trash.ts';
 export const MAX_DELETIONS = 10_000;
 
 export interface Deletion {
-  /** Null below feature level 7, where each deleted name stands for itself. */
-  readonly id: string | null;
+  readonly id: string;
   /** `files` are several that were deleted from a folder. */
   readonly kind: 'file' | 'folder' | 'files';
   /** The path of a folder ends with a slash, or is empty. */
@@ -25,7 +24,7 @@ export function newDeletionId(): string {
   return `d${Array.from(random, (byte) => byte.toString(16).padStart(2, '0')).join('')}`;
 }
 
-/** `folder` is the deleted folder without its slash, or empty. Earlier versions ignore the headers. */
+/** `folder` is the deleted folder without its slash, or empty. */
 export const deletionHeaders = (id: string, folder = ''): Headers => ({
   'x-deletion-id': id,
   ...(folder !== '' && { 'x-deletion-folder': encodeURIComponent(folder) }),
@@ -33,7 +32,6 @@ export const deletionHeaders = (id: string, folder = ''): Headers => ({
 
 /** Selects what a deletion has removed. The marker of a folder may lack the slash. */
 export function selectionOf({ id, kind, path }: Pick<Deletion, 'id' | 'kind' | 'path'>): Query {
-  if (id === null) return { name: path };
   if (kind === 'file') return { name: path, deletion: id };
   return { prefix: kind === 'folder' ? path.slice(0, -1) : path, deletion: id };
 }
@@ -54,7 +52,7 @@ export async function listDeletions(trash: Trash, prefix: string, deletionId?: s
     horizon ||= page.horizon;
     for (const object of page.objects) {
       const single = deletionOf(object, deletionId === undefined ? prefix : null);
-      const key = (deletionId === undefined && single.id) || `/${object.name}`;
+      const key = deletionId === undefined ? single.id : object.name;
       found.set(key, found.has(key) ? join(found.get(key)!, single) : single);
     }
     isComplete &&= found.size <= MAX_DELETIONS;
@@ -65,7 +63,7 @@ export async function listDeletions(trash: Trash, prefix: string, deletionId?: s
 
 /** A deleted folder counts only if it is below `prefix`, because the listing has only a part of any other. */
 function deletionOf(object: Omit<DeletedView, 'path'>, prefix: string | null): Deletion {
-  const { name, deletionId: id = null, deletedFolder, bytes, deletedAt = '', expiresAt = null } = object;
+  const { name, deletionId: id = '', deletedFolder, bytes, deletedAt = '', expiresAt = null } = object;
   const folder = prefix !== null && deletedFolder?.startsWith(prefix) ? deletedFolder : null;
   const files = Number(!name.endsWith('/') && `${name}/` !== folder);
   return { id, kind: folder ? 'folder' : 'file', path: folder ?? name, files, bytes: bytes ?? 0, deletedAt, expiresAt };

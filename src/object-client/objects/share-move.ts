@@ -29,27 +29,25 @@ export class ShareMove {
   private readonly from: Path;
   private readonly to: Path;
   private readonly options: MoveOptions;
-  private readonly isSupported: boolean;
 
   constructor(from: Path, to: Path, options: MoveOptions) {
     this.from = from;
     this.to = to;
     this.options = options;
-    this.isSupported = from.container.session.info.moves?.carries_shares === true;
     const exposure = options.exposes && { 'x-allow-exposure': 'true' };
-    this.headers = this.isSupported ? { 'x-keep-access': 'true', ...exposure } : {};
+    this.headers = { 'x-keep-access': 'true', ...exposure };
   }
 
   /** Refuses before the first object moves what the gateway would refuse later. */
   async begin(renames: readonly Rename[], isFolder: boolean): Promise<void> {
-    const { from, to, options, isSupported } = this;
+    const { from, to, options } = this;
     const exposures = options.exposes ? [] : await findExposures(from.container, to.container, renames);
     this.refuse(
       exposures.filter(({ cause }) => cause === 'bucket'),
       'the ACL or the policy of the destination differs, which no share can prevent',
     );
     this.hasBegun = isFolder && (await this.perform('begin')) !== null;
-    if (isFolder ? !this.hasBegun : !isSupported) return this.beginWithoutShares(exposures);
+    if (isFolder && !this.hasBegun) return this.beginWithoutShares(exposures);
     if (exposures.length === 0) return;
     const fact = 'What a share hid stays hidden at the destination';
     options.onNotice?.(`${fact}; see \`archipelago share ls\`.`, `${fact}.`);
@@ -68,7 +66,7 @@ export class ShareMove {
   /** The retention belongs to the bucket, and the move may have created the destination unasked. */
   async reportLostTrash(): Promise<void> {
     const [source, target] = [this.from.container, this.to.container];
-    if (source.name === target.name || source.session.info.trash === undefined) return;
+    if (source.name === target.name) return;
     const statusOf = ({ session, account, name: container }: Container) =>
       new Trash(session, { account, container, name: '', isFolder: true }).status();
     const report = async () => {
@@ -93,11 +91,9 @@ export class ShareMove {
 
   private async beginWithoutShares(exposures: readonly Exposure[]): Promise<void> {
     const { container, name } = this.from;
-    const reason = this.isSupported
-      ? 'only an account admin with an unrestricted key moves shares and links'
-      : 'the cluster moves shares and links only after its operator has finished the upgrade';
+    const reason = 'only an account admin with an unrestricted key moves shares and links';
     this.refuse(exposures, reason);
-    const paths = container.session.info.sharing === undefined ? [] : await listSharedPaths(container, name);
+    const paths = await listSharedPaths(container, name);
     if (paths?.some((path) => name === '' || `${path.name}/`.startsWith(`${name}/`)) !== false)
       this.options.onNotice?.(`No share or link has moved along: ${reason}.`);
   }
@@ -112,10 +108,9 @@ export class ShareMove {
     });
   }
 
-  /** Returns the number of changed paths, or null if this user or this cluster cannot move shares. */
+  /** Returns the number of changed paths, or null if this user cannot move shares. */
   private async perform(phase: 'begin' | 'finish'): Promise<number | null> {
     const { from, to } = this;
-    if (!this.isSupported) return null;
     const body = { bucket: to.container.name, from: from.name, to: to.name, expose: this.options.exposes };
     for (let [requests, total] = [0, 0]; requests < MAX_REQUESTS; requests++) {
       const response = await from.container.postMove(phase, body);

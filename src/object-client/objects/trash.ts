@@ -4,7 +4,6 @@ import { Container } from '../container.ts';
 import { Failures, ignoreCodes } from '../failures.ts';
 import type { ObjectLocation, ObjectPath } from '../location.ts';
 import type { Response, Session } from '../protocol.ts';
-import { canEndShares } from '../readers.ts';
 import { expectStatus, GatewayError, headerOf, jsonOf, QuotaError, unexpectedResponse } from '../responses.ts';
 import { type Clause, cliOnly, type Phrase, phrase } from '../wording.ts';
 
@@ -16,8 +15,8 @@ export interface Usage {
   /** Deleted objects and old versions. They are part of `usedBytes` and `usedObjects`. */
   readonly trashBytes: number;
   readonly trashVersions: number;
-  /** The part of `usedBytes` that unfinished uploads take. Version 0.6.0 does not report it. */
-  readonly uploadBytes?: number;
+  /** The part of `usedBytes` that unfinished uploads take. */
+  readonly uploadBytes: number;
   readonly quotaBytes: number | null;
   readonly quotaObjects: number | null;
 }
@@ -43,7 +42,7 @@ export interface DeletedView {
   readonly bytes?: number | null;
   readonly deletedAt?: string;
   readonly expiresAt?: string | null;
-  /** From feature level 7. See `deletions.ts`. */
+  /** See `deletions.ts`. */
   readonly deletionId?: string;
   readonly deletedFolder?: string | null;
 }
@@ -60,11 +59,11 @@ interface Page {
   readonly folders: readonly string[];
   readonly restored: number;
   /** The shares and links that work again, and the objects that have gained a reader. */
-  readonly returned?: number;
-  readonly widened?: number;
+  readonly returned: number;
+  readonly widened: number;
   readonly deleted: number;
   readonly freedBytes: number;
-  readonly largeObjects?: number;
+  readonly largeObjects: number;
   readonly skipped: readonly Skipped[];
   readonly next: string | null;
   readonly horizon: string;
@@ -130,14 +129,6 @@ export class Trash {
     const { isRecursive = false, at, deletion, to } = options;
     const { name, isFolder } = this.location;
     if (isFolder && !isRecursive) throw this.folderError();
-    if (options.keepsAccess && !canEndShares(this.session))
-      throw new GatewayError('unsupported-version', 'the gateway cannot return ended shares and links', {
-        hint: [cliOnly('ask the operator to finish the upgrade, or omit --keep-access')],
-      });
-    if (deletion !== undefined && !this.session.info.moves?.needs_no_quota)
-      throw new GatewayError('unsupported-version', 'the gateway does not record deletions', {
-        hint: [cliOnly('ask the operator to finish the upgrade, or omit --deletion and --to')],
-      });
     const narrowed = { ...(deletion !== undefined && { deletion }), ...(to !== undefined && { to }) };
     const selections = (isRecursive ? this.selections() : [{ name }]).map((each) => ({ ...each, ...narrowed }));
     const { restored, returned, widened, skipped } = await this.restoreSelected(selections, options);
@@ -164,7 +155,7 @@ export class Trash {
       const before = restored;
       for await (const page of this.pages('restore', selections, query)) {
         [restored, query.horizon] = [restored + page.restored, page.horizon];
-        [returned, widened] = [returned + (page.returned ?? 0), widened + (page.widened ?? 0)];
+        [returned, widened] = [returned + page.returned, widened + page.widened];
         for (const each of page.skipped) skipped.set(each.name, each);
         onProgress?.(restored);
       }
@@ -194,7 +185,7 @@ export class Trash {
     let [deleted, freedBytes, largeObjects] = [0, 0, 0];
     for await (const page of this.pages('empty', selected, query)) {
       [deleted, freedBytes] = [deleted + page.deleted, freedBytes + page.freedBytes];
-      largeObjects += page.largeObjects ?? 0;
+      largeObjects += page.largeObjects;
       for (const each of page.skipped) skipped.set(each.name, each);
       onProgress?.(deleted);
     }
@@ -285,13 +276,8 @@ function nextOf(subject: ObjectPath, { next }: Pick<Page, 'next'>, cursor: strin
   throw unexpectedResponse(subject);
 }
 
-/** Version 0.5.0 ignores the parameters, and responds with a plain listing or with nothing. */
 function resultOf<Result>(subject: ObjectPath, response: Response): Result {
-  expectStatus(subject, response, 200, 204);
-  if (headerOf(response, 'content-type')?.startsWith('application/json')) return jsonOf(subject, response) as Result;
-  throw new GatewayError('unsupported-version', phrase`${subject}: the gateway has no trash and no usage report`, {
-    hint: 'ask the operator to upgrade the cluster',
-  });
+  return jsonOf(subject, expectStatus(subject, response, 200)) as Result;
 }
 
 function skipError(location: ObjectLocation, { name, reason, path = '' }: Skipped): ArchipelagoError {

@@ -53,11 +53,7 @@ export async function preserveOrigin(
   // While versioning is suspended, a write replaces the `null` version.
   const isRetained = versionId !== 'null' || (await container.getVersioning().catch(ignoreRefusal)) === 'on';
   const isVersion = typeof versionId === 'string' && isRetained;
-  const isFree =
-    container.session.info.moves?.needs_no_quota === true &&
-    run.mayDelete &&
-    methods.includes('move') &&
-    !isShared(object);
+  const isFree = run.mayDelete && methods.includes('move') && !isShared(object);
   const version = isVersion && { ...origin, object, versionId };
   if (version && !isFree) return version;
   // Next to the object, the folder's share would apply to the copy. The object's own share covers the names below it.

@@ -197,8 +197,7 @@ class FolderUpload {
   }
 
   private isDisplaced({ name, isTemporary }: RemoteOrigin): boolean {
-    const isFree = this.container.session.info.moves?.needs_no_quota === true;
-    return isFree && !isTemporary && !this.exchanged.has(name) && !this.run.options.isDryRun;
+    return !isTemporary && !this.exchanged.has(name) && !this.run.options.isDryRun;
   }
 
   /** A file replaces an empty folder even without `--delete`, because a download could not create both. */

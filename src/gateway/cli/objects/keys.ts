@@ -145,20 +145,13 @@ export function issuedKeyResult({ authUrl: url }: ClientSession, issued: IssuedK
   return { json: view, text: keySheet(view, issued.name === DEFAULT_KEY ? [] : restrictionRows(issued)) };
 }
 
-/** The result of `whoami` for a tenant. A gateway without named keys only confirms the user. */
+/** The result of `whoami` for a tenant. */
 export function describeTenant(clock: Clock): Promise<Result> {
   return withClient(clock, async (client, session) => {
-    const { account, user, authUrl } = session;
-    const caller = session.info.keys === undefined ? null : await client.describeCaller(session);
-    const rows: [string, string][] = caller ? [['role', ROLE_NAMES[caller.role]], ...restrictionRows(caller.key)] : [];
-    const json = {
-      account,
-      user: user.slice(account.length + 1),
-      role: null,
-      key: null,
-      ...caller,
-      gateway: authUrl.origin,
-    };
+    const { user, authUrl } = session;
+    const caller = await client.describeCaller(session);
+    const rows: [string, string][] = [['role', ROLE_NAMES[caller.role]], ...restrictionRows(caller.key)];
+    const json = { ...caller, gateway: authUrl.origin };
     return { json, text: sheet([['user', user], ...rows, ['gateway', authUrl.origin]]) };
   });
 }

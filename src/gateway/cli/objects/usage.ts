@@ -40,10 +40,8 @@ export function addUsageCommand(objects: Command, session: CliSession): void {
 /** For the list of buckets, whose sizes include the trash. Empty without a quota and a trash. */
 export async function usageFooter(gateway: ClientSession, account: string): Promise<string> {
   const { accountUsage } = await import('../../../object-client/objects/trash.ts');
-  // Recipients of shares and confined keys may list buckets, but not read the usage. Version 0.5.0 reports none.
-  const usage = await accountUsage(gateway, account)
-    .catch(ignoreCodes('forbidden', 'unsupported-version'))
-    .catch(warningFor('the quota'));
+  // Recipients of shares and confined keys may list buckets, but not read the usage.
+  const usage = await accountUsage(gateway, account).catch(ignoreCodes('forbidden')).catch(warningFor('the quota'));
   if (typeof usage === 'string') return `\n\n${visible(usage)}`;
   if (usage === null || (usage.trashBytes === 0 && (usage.quotaBytes ?? usage.quotaObjects) === null)) return '';
   return `\n\n${describeUsage(`object:/${account}`, usage)}`;

@@ -41,7 +41,6 @@ export function rewordError(error: unknown): unknown {
 
 /** For a request whose refusal has a meaning: returns null for it, and throws any other error. */
 export function ignoreRefusal(error: unknown): null {
-  if (error instanceof ArchipelagoError && ['forbidden', 'read-only', 'unsupported-version'].includes(error.code))
-    return null;
+  if (error instanceof ArchipelagoError && ['forbidden', 'read-only'].includes(error.code)) return null;
   throw error;
 }

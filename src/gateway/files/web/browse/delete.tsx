@@ -3,7 +3,7 @@ import { forEachBounded } from '../../../../base/portable.ts';
 import { Failures } from '../../../../object-client/failures.ts';
 import { newDeletionId } from '../../../../object-client/objects/deletions.ts';
 import { Trash } from '../../../../object-client/objects/trash.ts';
-import { canEndShares, listsReaders } from '../../../../object-client/readers.ts';
+import { listsReaders } from '../../../../object-client/readers.ts';
 import { plainText } from '../../../web/format.ts';
 import { confirmAction, describeError, toast } from '../../../web/ui.ts';
 import { client, isAdmin, isRestrictedKey } from '../api.ts';
@@ -37,7 +37,7 @@ export async function deleteEntries(entries: readonly Entry[]): Promise<void> {
     Promise.all(buckets.map(readAccess)),
   ]);
   const canUndo = trashes.every(Boolean);
-  const endsShares = !accesses.includes(null) && canEndShares(client());
+  const endsShares = !accesses.includes(null);
   const deletion = { entries, canUndo, endsShares, isShared: accesses.some((access) => access?.isShared) };
   const mayLoseAccess = accesses.some((access) => access === null || access.isShared || access.isLinked);
   if (canUndo && (endsShares || !mayLoseAccess)) return remove(deletion);
@@ -99,12 +99,8 @@ async function remove({ entries, canUndo, endsShares, isShared }: Deletion): Pro
         await forEachBounded(entries, PARALLEL_REQUESTS, async (entry) => {
           const deletionId = newDeletionId();
           const { bucket, name, isFolder } = entry;
-          // Below feature level 7, the trash records no deletions, and a folder would return with all earlier ones.
-          const onSelect = (names: readonly string[]) => {
-            if (canEndShares(session))
-              deleted.push({ bucket, id: deletionId, kind: isFolder ? 'folder' : 'file', path: name });
-            else for (const path of names) deleted.push({ bucket, id: null, kind: 'file', path });
-          };
+          const onSelect = () =>
+            deleted.push({ bucket, id: deletionId, kind: isFolder ? 'folder' : 'file', path: name });
           const options = { deletionId, endsShares, onSelect, ...(entries.length === 1 && { onProgress }) };
           await deleteItem(session, entry, options).catch((error) => failures.add(error));
           onProgress(++done, entries.length);

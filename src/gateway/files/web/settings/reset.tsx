@@ -75,7 +75,7 @@ async function sendReset(key: string): Promise<ResetReport> {
 async function reset(user: string, key: string): Promise<void> {
   const report = await sendReset(key).catch(async (error: unknown) => {
     // A 401 is no refusal: a browser repeats a request by itself when its connection closes.
-    if (error instanceof GatewayError && [400, 403, 409, 501].includes(error.status ?? 0)) throw error;
+    if (error instanceof GatewayError && [400, 403, 409].includes(error.status ?? 0)) throw error;
     try {
       await signIn(user, key);
       return await sendReset(key);

@@ -1,6 +1,6 @@
 /** Shows who can read a folder, and asks before files get further readers. */
 import { ignoreCodes } from '../../../../object-client/failures.ts';
-import { canEndShares, type Gain, NewReadersError } from '../../../../object-client/readers.ts';
+import { type Gain, NewReadersError } from '../../../../object-client/readers.ts';
 import { formatList, plainText, plural } from '../../../web/format.ts';
 import { Field, FormDialog, type FormValues, Icon, showDialog } from '../../../web/ui.ts';
 import { client, isAdmin, isRestrictedKey } from '../api.ts';
@@ -102,7 +102,7 @@ function ReadersDialog({ folder, gains, action, run }: ReaderQuestion) {
   if (gains.some(({ isOpenBucket }) => isOpenBucket)) readers.push('everyone who can read the whole bucket');
   const items = gains.length === 1 ? nameOf(gains[0]!.name) : plural(gains.length, 'item');
   const isLeftover = gains.every((gain) => gain.isLeftover);
-  const canEnd = isLeftover && !gains.some(({ hasLink }) => hasLink) && canEndShares(client());
+  const canEnd = isLeftover && !gains.some(({ hasLink }) => hasLink);
   const wider = `${formatList(paths) || 'A part of the destination'} ${paths.length > 1 ? 'have' : 'has'} more readers`;
   const cause = isLeftover
     ? `${formatList(paths)} ${paths.length === 1 ? 'is' : 'are'} still shared from earlier.`

@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 import { selectionOf } from '../../../../object-client/objects/deletions.ts';
 import type { Query, Skipped } from '../../../../object-client/objects/trash.ts';
-import { canEndShares, HIDING } from '../../../../object-client/readers.ts';
+import { HIDING } from '../../../../object-client/readers.ts';
 import { updateShare } from '../../../../object-client/share-requests.ts';
 import { formatCount, plainText, plural } from '../../../web/format.ts';
 import { navigate } from '../../../web/router.ts';
@@ -79,7 +79,7 @@ export async function restoreDeletions(items: readonly DeletedItem[]): Promise<v
 
 /** The page cannot change an ACL or a policy, so only the shares can differ from those of a moment ago. */
 export function undoDeletions(items: readonly DeletedItem[], hasEndedShares: boolean): Promise<void> {
-  return canEndShares(client()) ? restoreItems(items, { expectsAccess: hasEndedShares }) : restoreDeletions(items);
+  return restoreItems(items, { expectsAccess: hasEndedShares });
 }
 
 const describeItems = (items: readonly DeletedItem[]): string =>
@@ -90,9 +90,9 @@ async function restoreItems(items: readonly DeletedItem[], options: RestoreOptio
   const spellings: Spellings = new Map();
   const restores: Restore[] = [];
   for (const item of items) {
-    const { bucket, id, kind, path } = item;
+    const { bucket, kind, path } = item;
     const root = { account: session.account, bucket, name: '' };
-    const to = id !== null && kind === 'file' ? await resolvePath(session, root, path, spellings) : path;
+    const to = kind === 'file' ? await resolvePath(session, root, path, spellings) : path;
     restores.push({ bucket, selection: { ...selectionOf(item), ...(to !== path && { to }) } });
   }
   const origins = new Set(items.map((item) => pathOf(originOf(item))));
@@ -110,7 +110,6 @@ async function restore(
   { subject, folder, mayExpose = false, expectsAccess = false, avoidsFolders = false }: RestoreOptions = {},
 ): Promise<void> {
   const rows: SkippedRestore[] = [];
-  const keepsAccess = canEndShares(client());
   let [count, returned] = [0, 0];
   await withProgress('Restoring', async (report) => {
     for (const { bucket, selection } of restores) {
@@ -121,7 +120,7 @@ async function restore(
         continue;
       }
       const onProgress = (done: number) => report(count + done);
-      const result = await trash.restoreSelected([selection], { mayExpose, keepsAccess, onProgress });
+      const result = await trash.restoreSelected([selection], { mayExpose, keepsAccess: true, onProgress });
       [count, returned] = [count + result.restored, returned + result.returned];
       const { prefix: _, ...common } = selection;
       for (const each of result.skipped.values()) {
