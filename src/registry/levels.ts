@@ -1,7 +1,8 @@
 /**
  * The feature level determines which commands, fields and rules the cluster uses. It is registry state, so all nodes
  * switch at the same log entry. During a rolling upgrade, two consecutive versions work together at the older one's
- * level. The level is raised when no older node is left, and never decreases.
+ * level. The level is raised when no older node is left, and never decreases. No node serves below the floor (ADR 73),
+ * but the registry keeps the rules of all levels, because it must replay every stored log.
  *
  * Every new command, new field and change in an existing command's behaviour requires a new level. Otherwise two
  * versions would apply one entry differently and diverge silently. A command's version byte is the level it requires. A

@@ -82,6 +82,7 @@ const assess = (change: Partial<HealthFacts>) => assessHealth({ ...HEALTHY, ...c
 /** The findings in their order, a part of their messages, and the facts. */
 const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['critical node-starting', "leader's log", view({ quorum: false }, [{ role: 'learner' }])],
+  ['critical upgrade-blocked', 'waits for n3 (0.6.0)', view({ waitsFor: [{ name: 'n3', version: '0.6.0' }] })],
   [
     'critical no-quorum, warning node-down, warning check-failed',
     '1 of 3 voters',

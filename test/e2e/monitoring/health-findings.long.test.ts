@@ -16,7 +16,13 @@ import { objectFaults, WORKER_FAULTS } from '../support/health/data-faults.ts';
 import { type Fault, ownDisk, PATIENCE } from '../support/health/fault.ts';
 import { gatewayFaults } from '../support/health/gateway-faults.ts';
 import { IO_FAULTS, moveToNamespace, prepareIoFaults } from '../support/health/io-faults.ts';
-import { LONELY_JOIN, MEMBER_FAULTS, PARTIAL_UPGRADE, UNFINISHED_UPGRADE } from '../support/health/member-faults.ts';
+import {
+  LONELY_JOIN,
+  MEMBER_FAULTS,
+  OLDER_MEMBER,
+  PARTIAL_UPGRADE,
+  UNFINISHED_UPGRADE,
+} from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
 import { STANDBY_FAULTS } from '../support/health/standby-faults.ts';
 import {
@@ -28,6 +34,7 @@ import {
   STORE_FAULTS,
 } from '../support/health/store-faults.ts';
 import { UNREACHABLE_TARGET, VERSIONED_BUCKET } from '../support/health/target-faults.ts';
+import { unpackCluster } from '../support/samples.ts';
 
 const STATUSES = ['ok', 'warning', 'critical'];
 const SINGLE = { store: 'file', nodes: 1, prepare: ownDisk('store') } as const;
@@ -125,6 +132,7 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
     const start = async (nodes: number) => startCluster({ ...SINGLE, nodes, launcher: await previousLauncher() });
     testFaults([PARTIAL_UPGRADE], () => start(3));
     testFaults([UNFINISHED_UPGRADE], () => start(1));
+    testFaults([OLDER_MEMBER], () => unpackCluster('0.2.0', 'stopped'));
   });
 });
 

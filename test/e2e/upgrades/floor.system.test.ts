@@ -86,7 +86,6 @@ requireTools(['tar'])('a cluster below the floor', () => {
       await cluster.start('n1');
       await whenServing(cluster);
       expect(await cluster.status('n1')).toMatchObject({ level: FLOOR_LEVEL });
-      await cluster.jsonVia('n1', 'gc', 'adopt');
       await expectVolumes(cluster, sample);
     });
 

@@ -98,3 +98,14 @@ export const UNFINISHED_UPGRADE: Fault = {
   findings: { 'upgrade-unfinished': 'warning' },
   cause: beginUpgrade,
 };
+
+/** For the stopped cluster of a release below the floor. */
+export const OLDER_MEMBER: Fault = {
+  name: 'a member that is not upgraded',
+  findings: { 'upgrade-blocked': 'critical' },
+  affects: 'n3',
+  async cause(cluster) {
+    for (const node of ['n1', 'n2']) await cluster.start(node);
+    return () => cluster.up();
+  },
+};
