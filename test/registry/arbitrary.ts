@@ -773,7 +773,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'createToken': {
       const tokenId = hashOf(`t${intent.size}`).slice(0, 16);
       const expiresAtMs = flag ? intent.size : null;
-      return { type, token: { tokenId, name, role: 'reader', secretHash: hashOf(name), createdAtMs: 0, expiresAtMs } };
+      const role = intent.size > 2 ? 'admin' : 'reader';
+      return { type, token: { tokenId, name, role, secretHash: hashOf(name), createdAtMs: 0, expiresAtMs } };
     }
     case 'removeToken':
       return { type, tokenId: (flag ? registry.tokens()[0]?.tokenId : null) ?? 'unknown' };

@@ -9,6 +9,7 @@ import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import { type Applied, applyLogs } from '../support/apply-logs.ts';
+import { neverSucceeding } from './random-logs.ts';
 
 const RELEASED_LEVELS = Array.from({ length: LATEST_LEVEL - 1 }, (_, at) => at + 1);
 
@@ -17,7 +18,7 @@ it.each(RELEASED_LEVELS)('applies the recorded logs of level %i as their release
   const { logs, applied }: { logs: string[][]; applied: Applied[][] } = JSON.parse(
     String(brotliDecompressSync(readFileSync(file))),
   );
-  expect(logs.flat().length).toBeGreaterThan(1000);
+  expect(neverSucceeding(level, logs, applied)).toEqual([]);
   const ours = applyLogs(() => new Registry(), logs);
   for (const [at, log] of logs.entries()) {
     for (const [index, command] of log.entries())
