@@ -13,7 +13,7 @@ import { Driver } from '../support/csi.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { startIdleGuest } from '../support/idle-guest.ts';
 import { atTestEnd, run } from '../support/processes.ts';
-import { unpackCluster } from '../support/recorded.ts';
+import { unpackRecording } from '../support/recorded.ts';
 import { switchAway } from '../support/standby.ts';
 
 const REFUSAL = "volume 'db' replaced it";
@@ -134,7 +134,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io', 'qemu-system-x86_64'])('a re
   });
 
   daemonTest('of version 0.6.0 stays writable, and its client is a health finding', async () => {
-    const cluster = await unpackCluster('0.6.0', 'replaced');
+    const cluster = await unpackRecording('0.6.0', 'replaced');
     await cluster.up();
     const { request } = cluster.admin('n1');
     const [replaced] = await request('listVolumes', { query: { kind: 'volume', search: 'db-replaced' } });

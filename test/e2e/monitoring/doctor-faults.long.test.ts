@@ -99,9 +99,9 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     const lowLimit = finding(
       'warning',
       'file-limits',
-      'Node n3 has a low limit of open files: enough for 448 NBD clients',
+      'Node n3 has a low limit of open files: 1024 in the control process',
     );
-    expect(await problems(cluster)).toEqual(expect.arrayContaining([...cluster.names.map(isOld), lowLimit]));
+    expect(await problems(cluster)).toEqual([...cluster.names.map(isOld), lowLimit]);
 
     await restart(cluster, 'n2');
     expect(await problems(cluster)).toEqual([

@@ -24,7 +24,7 @@ export const recordedObjects = () => ({
 });
 
 /** Unpacks a cluster without starting it. It has fixed ports, so only one test file may use it. */
-export async function unpackCluster(version: string, name: string): Promise<Cluster> {
+export async function unpackRecording(version: string, name: string): Promise<Cluster> {
   const archive = join(import.meta.dirname, '../../releases', version, `${name}.tgz`);
   const cluster = await newCluster(async (directory) => void (await run('tar', ['-xzf', archive, '-C', directory])));
   cluster.isEncrypted = false;

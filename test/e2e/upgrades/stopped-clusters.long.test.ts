@@ -4,7 +4,7 @@ import { requestObject } from '../../../chaos/process/file-service.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { logIn, unpackCluster } from '../support/recorded.ts';
+import { logIn, unpackRecording } from '../support/recorded.ts';
 import { eventually } from '../support/wait.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
@@ -15,7 +15,7 @@ const collectGarbage = (cluster: Cluster) =>
 
 requireTools(['qemu-io'])('a cluster that version 0.5.0 has stopped', () => {
   daemonTest('starts after GC has freed 8 PiB', async () => {
-    const cluster = await unpackCluster('0.5.0', 'gc-overflow');
+    const cluster = await unpackRecording('0.5.0', 'gc-overflow');
     await cluster.up();
     await collectGarbage(cluster);
     expect(await cluster.json('gc', 'status')).toMatchObject({ freedBytes: MAX });
@@ -23,7 +23,7 @@ requireTools(['qemu-io'])('a cluster that version 0.5.0 has stopped', () => {
   });
 
   daemonTest('serves its objects after an overlong account name, without a repair', async () => {
-    const cluster = await unpackCluster('0.5.0', 'overlong-name');
+    const cluster = await unpackRecording('0.5.0', 'overlong-name');
     await cluster.up();
     const [service, body] = [await logIn(cluster), Buffer.from('content')];
     const download = () =>

@@ -8,7 +8,7 @@ import { hashmapOf } from '../../gateway/swift/pithos.ts';
 import { requireTools } from '../../support/tools.ts';
 import { checksum } from '../support/clients.ts';
 import { daemonTest } from '../support/daemon-test.ts';
-import { logIn, recordedObjects, unpackCluster } from '../support/recorded.ts';
+import { logIn, recordedObjects, unpackRecording } from '../support/recorded.ts';
 import { type CreatedUser, s3Clients } from '../support/s3.ts';
 import { damageFiles, flipBit, scrub } from '../support/scrub.ts';
 import { eventually } from '../support/wait.ts';
@@ -30,7 +30,7 @@ const collectGarbage = (cluster: Cluster) =>
   eventually('garbage collection succeeds', async () => (await cluster.cli(['gc', 'run', '--now'])).status === 0);
 
 async function startRecorded() {
-  const cluster = await unpackCluster('0.3.0', 'unhashed');
+  const cluster = await unpackRecording('0.3.0', 'unhashed');
   await cluster.up();
   const service = await logIn(cluster);
   return { cluster, service, request: requester(service, 0) };
