@@ -6,7 +6,7 @@ import { listAllLogs, listLogs } from '../../../src/recovery/log-inspection.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 
-requireTools(CEPH_TOOLS)('below level 4, after a refused open', () => {
+requireTools(CEPH_TOOLS)('a log without a recorded end, after a refused open', () => {
   it.each([
     ['log', /^maps\/(header|journal)\./],
     ['header', /^maps\/header\./],

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { type FileService, gatewayOrigins, USER } from '../../../chaos/process/file-service.ts';
 import { type Cluster, newCluster } from './cluster.ts';
 import { run } from './processes.ts';
+import { RELEASES } from './samples.ts';
 import { eventually } from './wait.ts';
 
 const MIB = 1 << 20;
@@ -25,7 +26,7 @@ export const recordedObjects = () => ({
 
 /** Unpacks a cluster without starting it. It has fixed ports, so only one test file may use it. */
 export async function unpackRecording(version: string, name: string): Promise<Cluster> {
-  const archive = join(import.meta.dirname, '../../releases', version, `${name}.tgz`);
+  const archive = join(RELEASES, version, `${name}.tgz`);
   const cluster = await newCluster(async (directory) => void (await run('tar', ['-xzf', archive, '-C', directory])));
   cluster.isEncrypted = false;
   return cluster;

@@ -10,6 +10,7 @@ import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { newCluster, startCluster } from '../support/cluster.ts';
 import { run } from '../support/processes.ts';
+import { expectFeatures } from '../support/sample-features.ts';
 import {
   CREDENTIALS,
   checksums,
@@ -31,6 +32,7 @@ async function expectCluster(sample: string, state: string): Promise<void> {
   await cluster.up('--keep-level');
   expect(await cluster.status()).toMatchObject({ level: FLOOR_LEVEL });
   await expectData(cluster, sample);
+  await expectFeatures(cluster, sample);
   expectNoRefusedCommand(cluster);
   expect(await cluster.json('cluster', 'upgrade', '--finish')).toEqual({ level: LATEST_LEVEL });
   await cluster.killAll();
