@@ -14,6 +14,5 @@ export const cacheOperations = {
           .exactOptional()
           .describe('nodes whose disk may still have cached data; each keeps trying. Absent if there are none'),
       }),
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
 } as const satisfies Operations;

@@ -155,7 +155,6 @@ export const clusterOperations = {
     summary: 'List the hosts of the members, sorted by name; it does not wait for nodes that are down',
     role: 'reader',
     response: (z) => z.array(z.object({ host: z.string().describe('in lower case'), nodes: z.array(z.string()) })),
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
   nodeOfHost: {
     route: 'GET /v1/hosts/:host/node',
@@ -193,7 +192,6 @@ export const clusterOperations = {
         .strictObject({ node: nodeName(z).nullable().default(null).describe('default: the responding node') })
         .default({ node: null }),
     response: (z) => z.object({ node: z.string(), wasDrained: z.boolean() }),
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
   removeNode: {
     route: 'DELETE /v1/nodes/:node',
@@ -220,7 +218,6 @@ export const clusterOperations = {
     summary: 'Raise the feature level irreversibly; refused while a member runs an older version',
     role: 'admin',
     response: (z) => z.object({ level: z.number() }),
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
   invite: {
     route: 'POST /v1/invitations',

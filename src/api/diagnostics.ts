@@ -31,7 +31,7 @@ const nodeDiagnostics = (z: Zod) =>
       .array(z.object({ process: z.enum(['control', 'data', 'front']), limit: z.number() }))
       .describe('one entry per running process; a front inside the control process has none'),
     gcIntervalMs: z.number(),
-    workers: z.array(workerStatus(z)).optional().describe('the background work, only on the leader; since 0.5.0'),
+    workers: z.array(workerStatus(z)).optional().describe('the background work, only on the leader'),
   });
 
 export type DiagnosticsView = Infer<typeof diagnosticsView>;
@@ -40,17 +40,15 @@ const diagnosticsView = (z: Zod) =>
     configFile: z.string().describe('the node.toml of the responding node'),
     urls: z
       .object({ admin: z.string().nullable(), gateway: z.string().nullable() })
-      .optional()
-      .describe("the responding node's admin port and object gateway; null if it has none; since 0.7.0"),
+      .describe("the responding node's admin port and object gateway; null if it has none"),
     gc: z.object({
       suspended: z.boolean(),
       pending: z.boolean().describe('data was removed since the last cycle started'),
     }),
     members: z
       .array(z.object({ name: z.string(), addresses: z.array(z.string()) }))
-      .optional()
-      .describe('all nodes, with the multiaddrs of their control processes; since 0.5.0'),
-    nodes: z.array(nodeDiagnostics(z)).describe('the nodes that responded; below feature level 4, only this one'),
+      .describe('all nodes, with the multiaddrs of their control processes'),
+    nodes: z.array(nodeDiagnostics(z)).describe('the nodes that responded'),
   });
 
 export const diagnosticsOperations = {

@@ -159,7 +159,6 @@ export const eventOperations = {
           .describe(`also send these views, in messages of the same name: ${FEEDS.join(',')}`),
       }),
     response: eventView,
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
   listEvents: {
     route: 'GET /v1/events/recent',
@@ -180,6 +179,5 @@ export const eventOperations = {
         stale: z.boolean().describe('the node has no quorum, so the newest events may be missing'),
         gap: z.boolean().describe('the history does not reach back to `after`, or the id is of another cluster'),
       }),
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
 } as const satisfies Operations;

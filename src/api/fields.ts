@@ -68,7 +68,7 @@ export const accountName = (z: Zod) =>
 export const nodeName = (z: Zod) => z.string().min(1);
 
 export const revocationFields = (z: Zod) => ({
-  warnings: z.array(z.string()).optional().describe('present if a recovery could restore the access; since 0.5.0'),
+  warnings: z.array(z.string()).optional().describe('present if a recovery could restore the access'),
 });
 
 export const timestamp = (z: Zod) => z.string().describe('ISO 8601');
@@ -89,4 +89,4 @@ export const errorBody = (z: Zod) =>
 
 /** For the operations that give a name to a volume or snapshot. */
 export const forceName = (z: Zod) =>
-  z.boolean().optional().describe('take the name even if a client of a renamed volume still uses it; since 0.6.0');
+  z.boolean().optional().describe('take the name even if a client of a renamed volume still uses it');

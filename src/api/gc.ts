@@ -30,21 +30,21 @@ const gcView = (z: Zod) =>
         removals: z
           .number()
           .exactOptional()
-          .describe('the removals that a scoped cycle collected; absent for a full scan; since 0.4.0'),
+          .describe('the removals that a scoped cycle collected; absent for a full scan'),
       })
       .nullable(),
     skipped: z
       .object({ scans: z.number(), lastAt: timestamp(z) })
       .exactOptional()
-      .describe('the periodic scans since the last full one that were skipped, as nothing had changed; since 0.5.0'),
+      .describe('the periodic scans since the last full one that were skipped, as nothing had changed'),
     pendingRemovals: z
       .number()
       .exactOptional()
-      .describe('the removals that await or are in a scoped cycle; absent if there are none; since 0.4.0'),
+      .describe('the removals that await or are in a scoped cycle; absent if there are none'),
     unresponsiveNodes: z
       .array(z.string())
       .exactOptional()
-      .describe('only if the node that may run a cycle did not respond; `running` is then incomplete; since 0.5.0'),
+      .describe('only if the node that may run a cycle did not respond; `running` is then incomplete'),
     cycles: z.number().describe('the number of finished cycles'),
     ...freed(z),
   });
@@ -76,27 +76,27 @@ const adoptionView = (z: Zod) =>
     doubtful: z
       .array(entry(z).extend({ reason: z.string() }))
       .exactOptional()
-      .describe('damaged or possibly stale; kept, but not served until the operator accepts them; since 0.4.0'),
+      .describe('damaged or possibly stale; kept, but not served until the operator accepts them'),
     warnings: z
       .array(entry(z).extend({ reason: z.string() }))
       .exactOptional()
-      .describe('kept and served, but possibly incomplete or no longer needed; absent if empty; since 0.5.0'),
+      .describe('kept and served, but possibly incomplete or no longer needed; absent if empty'),
     keys: z
       .array(z.object({ account: z.string(), name: z.string(), key: z.string(), change: z.enum(['added', 'revoked']) }))
       .exactOptional()
-      .describe('changes of the keys of users in the lost history; absent if empty; since 0.6.0'),
+      .describe('changes of the keys of users in the lost history; absent if empty'),
     unconfirmedKeys: z
       .array(z.object({ account: z.string(), name: z.string(), key: z.string() }))
       .exactOptional()
-      .describe('valid, but possibly revoked in the lost history; absent if empty; since 0.6.0'),
+      .describe('valid, but possibly revoked in the lost history; absent if empty'),
     unconfirmedSignOns: z
       .array(z.object({ account: z.string(), name: z.string() }))
       .exactOptional()
-      .describe('users whose single sign-on the lost history may have ended; absent if empty; since 0.6.0'),
+      .describe('users whose single sign-on the lost history may have ended; absent if empty'),
     unconfirmedUsers: z
       .array(z.object({ account: z.string(), name: z.string() }))
       .exactOptional()
-      .describe('valid, but possibly removed or given a new key in the lost history; absent if empty; since 0.5.0'),
+      .describe('valid, but possibly removed or given a new key in the lost history; absent if empty'),
     users: z
       .array(
         z.object({
@@ -106,27 +106,23 @@ const adoptionView = (z: Zod) =>
         }),
       )
       .exactOptional()
-      .describe('changes from a registry backup that is newer than the recovered state; since 0.4.0'),
-    secretRotated: z.boolean().exactOptional().describe('that backup has a newer token signing secret; since 0.4.0'),
-    s3SecretChanged: z.boolean().exactOptional().describe('that backup has a newer S3 secret; since 0.4.0'),
+      .describe('changes from a registry backup that is newer than the recovered state'),
+    secretRotated: z.boolean().exactOptional().describe('that backup has a newer token signing secret'),
+    s3SecretChanged: z.boolean().exactOptional().describe('that backup has a newer S3 secret'),
     revokedTokens: z
       .array(z.string())
       .exactOptional()
-      .describe('admin API tokens that were revoked according to that backup; since 0.4.0'),
+      .describe('admin API tokens that were revoked according to that backup'),
     revokedGrants: z
       .array(z.object({ volume: z.string(), client: z.string() }))
       .exactOptional()
-      .describe('NBD grants that were revoked or changed according to that backup; absent if empty; since 0.6.0'),
+      .describe('NBD grants that were revoked or changed according to that backup; absent if empty'),
     unprunedSchedules: z
       .array(z.string())
       .exactOptional()
-      .describe('schedules that prune nothing until an update sets their retention; absent if empty; since 0.5.0'),
+      .describe('schedules that prune nothing until an update sets their retention; absent if empty'),
     collects: z.boolean().describe('GC is enabled again'),
   });
-
-/** An upgrade is no remedy: it cannot be undone, and does not label the snapshots of an earlier adoption. */
-export const UNPROTECT_EACH_HINT =
-  'run `archipelago volume unprotect NAME` for each snapshot that `gc adopt` protected';
 
 export const gcOperations = {
   collect: {
@@ -168,6 +164,5 @@ export const gcOperations = {
     summary: 'End the protection that an adoption gave to the snapshots of backups',
     role: 'operator',
     response: (z) => z.object({ unprotected: z.array(z.object({ id: z.string(), name: z.string() })) }),
-    olderNodeHint: UNPROTECT_EACH_HINT,
   },
 } as const satisfies Operations;

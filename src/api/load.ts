@@ -63,7 +63,7 @@ const loadHistoryView = (z: Zod) =>
         }),
       )
       .describe('consecutive, oldest first; from the earliest record of any node until now'),
-    missing: z.array(z.string()).describe('nodes that did not report in time, or run a version before 0.5.0'),
+    missing: z.array(z.string()).describe('nodes that did not report in time'),
   });
 
 export type ObjectRates = Infer<typeof objectRates>;
@@ -87,7 +87,7 @@ const objectLoadView = (z: Zod) =>
       .array(objectRates(z).extend({ account: z.string(), name: z.string(), public: publicFlag(z) }))
       .exactOptional()
       .describe('busiest first, up to 20; only for admins'),
-    missing: z.array(z.string()).describe('nodes that did not report in time, or run a version before 0.6.0'),
+    missing: z.array(z.string()).describe('nodes that did not report in time'),
   });
 
 const loadQuery = (z: Zod) =>
@@ -103,7 +103,6 @@ export const loadOperations = {
     role: 'reader',
     query: loadQuery,
     response: loadView,
-    olderNodeHint: 'upgrade it, or select another node with --node NAME',
   },
   objectLoad: {
     route: 'GET /v1/load/objects',

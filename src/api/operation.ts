@@ -29,8 +29,6 @@ export interface Operation {
   query?: Schema;
   body?: Schema;
   response: Schema;
-  /** If set, `not-found` can only mean that the node lacks the route. The client reports that, with this hint. */
-  olderNodeHint?: string;
 }
 
 /** Declarations by their OpenAPI operation id. */

@@ -22,14 +22,14 @@ const gatewayProbe = (z: Zod) =>
     servingProcesses: z.number(),
     requestsPerSecond: z.number().nullable().describe('a recent average, without health checks; null if unknown'),
     errorsPerSecond: z.number().nullable().describe('of those, the responses with a status of 500 or more'),
-    notReady: z.string().exactOptional().describe('why running processes cannot serve requests; since 0.6.0'),
-    pageError: z.string().exactOptional().describe('why the files page cannot listen; since 0.6.0'),
-    signOnError: z.string().exactOptional().describe('why single sign-on fails; since 0.7.0'),
-    keystoneError: z.string().exactOptional().describe('why Keystone validates no tokens; since 0.7.0'),
+    notReady: z.string().exactOptional().describe('why running processes cannot serve requests'),
+    pageError: z.string().exactOptional().describe('why the files page cannot listen'),
+    signOnError: z.string().exactOptional().describe('why single sign-on fails'),
+    keystoneError: z.string().exactOptional().describe('why Keystone validates no tokens'),
     lastMinute: z
       .object({ requests: z.number(), failures: z.number() })
       .exactOptional()
-      .describe('failures are faults of the server, without limits and unsupported requests; since 0.6.0'),
+      .describe('failures are faults of the server, without limits and unsupported requests'),
     error: cause(z),
   });
 
@@ -66,7 +66,7 @@ const storeProbe = (z: Zod) =>
     usedBytes: z.number().nullable(),
     availableBytes: z.number().nullable(),
     error: cause(z),
-    hint: z.string().exactOptional().describe('the remedy for that cause, if it is known; since 0.7.0'),
+    hint: z.string().exactOptional().describe('the remedy for that cause, if it is known'),
   });
 
 export type CertificateProbe = Infer<typeof certificateProbe>;

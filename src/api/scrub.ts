@@ -3,8 +3,6 @@ import { errorBody, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 import { nameOnly } from './volumes/volumes.ts';
 
-const olderNodeHint = 'update the node';
-
 const findings = (z: Zod) => ({
   run: z.number(),
   startedAt: timestamp(z),
@@ -48,8 +46,7 @@ const scrubView = (z: Zod) =>
           sha256: z.string().nullable().describe('an upload of a block with this hash heals it'),
         }),
       )
-      .optional()
-      .describe('the block objects that are on record as damaged, and in use; absent below feature level 5'),
+      .describe('the block objects that are on record as damaged, and in use'),
     canceledAt: timestamp(z).nullable().describe('set if the latest run was canceled'),
     nextAt: timestamp(z).nullable().describe('the start of the next periodic run'),
   });
@@ -64,21 +61,18 @@ export const scrubOperations = {
         run: z.number().describe('done when `last.run` reaches it'),
         joined: z.boolean().describe('the run began before this request'),
       }),
-    olderNodeHint,
   },
   scrubStatus: {
     route: 'GET /v1/scrub',
     summary: 'Show the running scrub, the last complete one, and the time of the next',
     role: 'reader',
     response: scrubView,
-    olderNodeHint,
   },
   cancelScrub: {
     route: 'DELETE /v1/scrub',
     summary: 'Cancel the running scrub',
     role: 'operator',
     response: (z) => z.object({ run: z.number().nullable().describe('null if none was running') }),
-    olderNodeHint,
   },
   acceptBlock: {
     route: 'POST /v1/scrub/accepted-blocks',
@@ -91,7 +85,6 @@ export const scrubOperations = {
         index: z.number(),
         sha256: z.string().nullable().describe('null if the block has more than 4 MiB'),
       }),
-    olderNodeHint,
   },
   hashSnapshot: {
     route: 'POST /v1/volumes/:name/hash',
@@ -103,7 +96,7 @@ export const scrubOperations = {
       z.object({
         name: z.string(),
         hash: z.string().describe('the root of a Merkle tree over the SHA-256 of each 4 MiB, as in Pithos'),
-        stored: z.boolean().describe('false below feature level 4, while GC is suspended, and on a full store'),
+        stored: z.boolean().describe('false while GC is suspended, and on a full store'),
       }),
   },
   snapshotDamage: {

@@ -4,7 +4,6 @@ import type { Infer, Operations, Zod } from './operation.ts';
 const KEY_SLOT_ID = /^[0-9a-f]{16}$/;
 /** The base64 encoding of the largest key file. */
 const MAX_KEY_CHARACTERS = 21_848;
-const OLDER_NODE_HINT = 'its version has no encrypted stores';
 
 export type StoreKeysView = Infer<typeof storeKeysView>;
 const storeKeysView = (z: Zod) =>
@@ -26,7 +25,6 @@ export const storeKeyOperations = {
     route: 'GET /v1/store-keys',
     summary: "List the key slots of an encrypted store, and test each node's key file against them",
     response: storeKeysView,
-    olderNodeHint: OLDER_NODE_HINT,
   },
   addStoreKey: {
     route: 'POST /v1/store-keys',
@@ -39,7 +37,6 @@ export const storeKeyOperations = {
         created: z.boolean().describe('false if the key had a slot'),
         warnings: z.array(z.string()),
       }),
-    olderNodeHint: OLDER_NODE_HINT,
   },
   removeStoreKey: {
     route: 'DELETE /v1/store-keys/:id',

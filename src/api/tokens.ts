@@ -7,8 +7,6 @@ const MIN_LIFETIME_MS = 1000;
 const MAX_LIFETIME_MS = 3650 * 86_400_000;
 export const MAX_AUDIT_ENTRIES = 1000;
 
-const olderNodeHint = 'upgrade all nodes, then run `archipelago cluster upgrade --finish`';
-
 const tokenName = (z: Zod) =>
   z
     .string()
@@ -32,13 +30,13 @@ const bucketPath = (z: Zod) =>
 
 /** Only a token that was created with buckets has these fields. */
 const bucketRights = (z: Zod) => ({
-  buckets: z.array(z.string()).readonly().optional().describe('the buckets from which it may clone; since 0.7.0'),
+  buckets: z.array(z.string()).readonly().optional().describe('the buckets from which it may clone'),
   endedBuckets: z
     .array(z.string())
     .readonly()
     .optional()
-    .describe('listed buckets that a recovery, or the end of their account, has taken from it; since 0.7.0'),
-  mayPublish: z.boolean().optional().describe('whether it may publish snapshots in `buckets`; since 0.7.0'),
+    .describe('listed buckets that a recovery, or the end of their account, has taken from it'),
+  mayPublish: z.boolean().optional().describe('whether it may publish snapshots in `buckets`'),
 });
 
 export type TokenView = Infer<typeof tokenView>;
@@ -72,7 +70,7 @@ const auditView = (z: Zod) =>
   z.object({
     entries: z.array(auditEntry(z)).describe('newest first'),
     suppressed: z.number().describe('requests that the rate limit has left out since the nodes started'),
-    missing: z.array(z.string()).describe('the nodes that did not respond; below feature level 4, all other nodes'),
+    missing: z.array(z.string()).describe('the nodes that did not respond'),
   });
 
 export const tokenOperations = {
@@ -96,20 +94,16 @@ export const tokenOperations = {
           .array(bucketPath(z))
           .max(MAX_TOKEN_BUCKETS)
           .optional()
-          .describe(
-            'for an `operator`: the buckets from which it may clone, as /ACCOUNT/BUCKET; from feature level 7 on',
-          ),
+          .describe('for an `operator`: the buckets from which it may clone, as /ACCOUNT/BUCKET'),
         mayPublish: z.boolean().optional().describe('it may also publish snapshots in those buckets'),
       }),
     response: (z) => tokenView(z).extend({ token: z.string().describe('shown only in this response') }),
-    olderNodeHint,
   },
   listTokens: {
     route: 'GET /v1/tokens',
     summary: 'List the tokens for the admin API, sorted by name, without their secrets',
     role: 'admin',
     response: (z) => z.array(tokenView(z)),
-    olderNodeHint,
   },
   removeToken: {
     route: 'DELETE /v1/tokens/:name',
@@ -135,7 +129,6 @@ export const tokenOperations = {
         clusterId: z.string(),
         ...bucketRights(z),
       }),
-    olderNodeHint,
   },
   listAudit: {
     route: 'GET /v1/audit',
@@ -146,6 +139,5 @@ export const tokenOperations = {
         limit: z.coerce.number().int().min(1).max(MAX_AUDIT_ENTRIES).default(100).describe('for each of the two kinds'),
       }),
     response: auditView,
-    olderNodeHint,
   },
 } as const satisfies Operations;

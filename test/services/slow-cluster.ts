@@ -7,7 +7,7 @@ import type { AdminRequest } from '../../src/api/client/client.ts';
 import { ArchipelagoError, type ErrorCode, pause } from '../../src/base/index.ts';
 import { type AdminOptions, adminHandlers } from '../../src/node/control/handlers.ts';
 import { encodeCommand, typeOfCommand } from '../../src/registry/codec.ts';
-import type { Command } from '../../src/registry/index.ts';
+import { type Command, LATEST_LEVEL } from '../../src/registry/index.ts';
 import { id, MIB } from '../registry/harness.ts';
 
 export const DISK = id(1);
@@ -23,7 +23,7 @@ export interface HeldMessage {
 export type SlowCluster = Awaited<ReturnType<typeof newSlowCluster>>;
 
 /** The volume `disk` has 8 MiB, the snapshot `base` and no owner. */
-export async function newSlowCluster(level: number, options: Partial<AdminOptions> = {}) {
+export async function newSlowCluster(level: number = LATEST_LEVEL, options: Partial<AdminOptions> = {}) {
   const cluster = new Cluster({ collectsByItself: false });
   const { time, log } = cluster;
   const { registry } = log;
@@ -75,7 +75,7 @@ export async function newSlowCluster(level: number, options: Partial<AdminOption
   const livenessOf = (node: string) => ({ node, livenessEpoch: registry.node(node)!.livenessEpoch });
   const expire = (node: string) => commit({ type: 'expireNode', ...livenessOf(node), term: log.term });
 
-  if (level >= 4) await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+  await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
   await api('createVolume', { body: { name: 'disk', size: 8 * MIB } });
   await api('snapshotVolume', { name: 'disk', body: { name: 'base' } });
   return {

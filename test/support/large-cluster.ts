@@ -1,3 +1,4 @@
+import { PROBES } from '../../chaos/fixtures/health-facts.ts';
 import type { ClusterView, NodeView } from '../../src/api/admin.ts';
 
 /** Returns the status of 300 nodes, `host1` to `host300`. The zone `rack3` is down, and `rack1` has most votes. */
@@ -13,9 +14,9 @@ export function largeClusterView(): ClusterView {
       up,
       lease: up,
       volumes: up ? 9 : 0,
-      version: '0.4.0',
+      version: '0.7.0',
       pids: up ? { control: 1, data: [2] } : { control: null, data: [] },
-      ...(up && { clients: { attached: 9, limit: 1000 } }),
+      ...(up && { clients: { attached: 9, limit: 1000 }, probes: PROBES }),
     };
   });
   const store = { kind: 'file', location: '/mnt', usedBytes: 2 ** 48, availableBytes: 2 ** 48 };
@@ -26,8 +27,8 @@ export function largeClusterView(): ClusterView {
     quorum: true,
     nodes,
     majorityZone,
-    level: 4,
-    latestLevel: 4,
+    level: 7,
+    latestLevel: 7,
     volumes: 2700,
     snapshots: 0,
     objectIndex: { state: 'unused', node: null },

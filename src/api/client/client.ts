@@ -39,8 +39,7 @@ export type AdminRequest = <Id extends Exclude<OperationId, StreamId>>(
 /** The open response of a stream operation. */
 export interface AdminStream<Value> {
   value: Value;
-  /** Null for a node of version 0.3 or older. */
-  jobId: string | null;
+  jobId: string;
   /** Aborts when the node closes the connection or the job is cancelled; never after `close`. */
   lost: AbortSignal;
   /** Closes the connection. The node then removes the snapshot of an export, or the volume of an unfinished import. */
@@ -80,16 +79,9 @@ export class AdminClient {
     return connectionError(error, this.#endpoint, method);
   }
 
-  /** Responses are not validated: a node of an older version may omit fields that were added later. */
-  readonly request: AdminRequest = async (id, ...[input, options = this.#defaults]) => {
-    const operation: Operation = OPERATIONS[id];
-    try {
-      return (await this.send(encodeRequest(operation, input ?? {}), options)) as never;
-    } catch (error) {
-      const isNotFound = error instanceof ArchipelagoError && error.code === 'not-found';
-      throw isNotFound && operation.olderNodeHint !== undefined ? olderNode(operation.olderNodeHint) : error;
-    }
-  };
+  /** Responses are not validated: a node of the previous version omits the fields that were added since. */
+  readonly request: AdminRequest = async (id, ...[input, options = this.#defaults]) =>
+    (await this.send(encodeRequest(OPERATIONS[id], input ?? {}), options)) as never;
 
   /** Rejects with `unavailable` while the node has no lease. */
   async checkReady(options = this.#defaults): Promise<void> {
@@ -127,7 +119,7 @@ export class AdminClient {
       response.removeListener('close', onEnd);
       request.destroy();
     };
-    const jobId = response.headers[JOB_HEADER]?.toString() ?? null;
+    const jobId = String(response.headers[JOB_HEADER]);
     return { value: JSON.parse(line), jobId, lost: lost.signal, close };
   }
 
@@ -136,7 +128,6 @@ export class AdminClient {
     const request = this.#start(encodeRequest(OPERATIONS.followEvents, { query: { after } }));
     onAbort(signal, () => request.destroy());
     const response = await this.#guard(request, responseTo(request));
-    if (response.statusCode === 404) throw olderNode();
     if (response.statusCode !== 200) decode(response, await this.#guard(request, readAll(response)), this.address);
     try {
       yield* response.setEncoding('utf8');
@@ -177,15 +168,10 @@ export class AdminClient {
   }
 }
 
-/** Returns the error for a node that is too old for a request. */
-export function olderNode(hint: string = OPERATIONS.finishUpgrade.olderNodeHint): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'the node has an older version, which lacks this operation', { hint });
-}
-
 function encodeRequest({ route }: Operation, input: { query?: object; body?: unknown }): HttpRequest {
   const [method, template] = route.split(' ') as [HttpMethod, string];
   const path = template.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(input, name)));
-  // False is the default of every flag. It is omitted, because an older node rejects parameters that it lacks.
+  // False is the default of every flag. It is omitted, because the previous version rejects the flags that it lacks.
   const query = Object.entries(input.query ?? {})
     .flatMap(([name, values]) => [values].flat().map((value) => [name, value]))
     .filter(([, value]) => value !== undefined && value !== false)

@@ -3,7 +3,7 @@ import type { VolumeView } from '../admin.ts';
 import type { Input } from '../handlers.ts';
 import type { AdminRequest } from './client.ts';
 
-/** The largest page that a node of any version serves. */
+/** The largest page that a node serves. */
 export const PAGE_VOLUMES = 1000;
 
 export async function listInPages(api: AdminRequest, query: Input<'listVolumes'>['query']): Promise<VolumeView[]> {

@@ -7,17 +7,17 @@ export type SnapshotDamage = Output<'snapshotDamage'>;
 
 export const NO_DAMAGE: SnapshotDamage = { problem: null, damagedBlocks: [], healedBlocks: [], healings: null };
 
-export const uncheckedWarning = (name: string, cause = 'the node runs version 0.5.0 or older') =>
+export const uncheckedWarning = (name: string, cause = 'its snapshot was removed') =>
   `'${name}' was not checked for known damage: ${cause}`;
 
-/** Returns null if the node cannot check the snapshot. */
+/** Returns null if the snapshot was removed. */
 export function readDamage(
   client: AdminClient,
   snapshotId: string,
   signal: AbortSignal,
 ): Promise<SnapshotDamage | null> {
   return client.request('snapshotDamage', { name: `id:${snapshotId}` }, { signal }).catch((error: unknown) => {
-    // Nodes up to 0.5.0 lack the route. The copy of a removed snapshot fails by itself.
+    // The copy of a removed snapshot fails by itself.
     if (error instanceof ArchipelagoError && error.code === 'not-found') return null;
     throw error;
   });

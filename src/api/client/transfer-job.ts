@@ -13,15 +13,18 @@ export interface TransferProgress {
   readonly waiting?: string | undefined;
 }
 
+/** A transfer without a job reports nothing. */
+export type TransferSession<Value> = Omit<AdminStream<Value>, 'jobId'> & { readonly jobId: string | null };
+
 export class TransferJob {
   private readonly client: AdminClient;
   private readonly clock: Clock;
-  private readonly session: Pick<AdminStream<unknown>, 'jobId' | 'lost'>;
+  private readonly session: Pick<TransferSession<unknown>, 'jobId' | 'lost'>;
   private latest: TransferProgress = { doneBytes: 0, totalBytes: null };
   /** Set from an update until its report has ended. */
   private timer: Timer | null = null;
 
-  constructor(client: AdminClient, clock: Clock, session: Pick<AdminStream<unknown>, 'jobId' | 'lost'>) {
+  constructor(client: AdminClient, clock: Clock, session: Pick<TransferSession<unknown>, 'jobId' | 'lost'>) {
     this.client = client;
     this.clock = clock;
     this.session = session;
@@ -47,8 +50,7 @@ export class TransferJob {
     const { jobId: id } = this.session;
     if (id === null) return;
     const { doneBytes: done, totalBytes: total, waiting } = this.latest;
-    // An older node refuses a report with `waiting`, and the last report must arrive.
-    const body = { done, total, complete: isComplete, waiting: isComplete ? undefined : waiting };
+    const body = { done, total, complete: isComplete, waiting };
     await this.client.request('reportProgress', { id, body }, REQUEST).catch((error: unknown) => {
       // A transfer does not depend on its progress reports.
       if (ArchipelagoError.from(error, 'reporting progress').code === 'cancelled') throw error;

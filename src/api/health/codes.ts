@@ -77,7 +77,6 @@ export const HEALTH_CODES = {
   'node-maintenance': code('Node in maintenance', 'note'),
   'node-drained': code('Node drained', 'note'),
   'check-failed': code('Not checked', 'warning'),
-  'check-unsupported': code('Not checked on older nodes', 'note'),
 };
 
 export type HealthCode = keyof typeof HEALTH_CODES;

@@ -8,8 +8,8 @@ import type { ScrubView } from '../scrub.ts';
 import type { StandbySummary } from '../standby.ts';
 import type { ClockReading } from './rules/clock.ts';
 
-/** `unsupported`: the version of a node or the feature level lacks the fact. `failed`: its request has failed. */
-export type Fact<Value extends object> = Value | 'unsupported' | 'failed';
+/** `failed`: the request for the fact has failed. */
+export type Fact<Value extends object> = Value | 'failed';
 
 export interface HealthFacts {
   readonly nowMs: number;

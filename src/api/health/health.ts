@@ -64,7 +64,6 @@ export const healthOperations = {
           .max(MAX_MUTE_DAYS * 86_400_000, `a mute lasts at most ${MAX_MUTE_DAYS} days`),
       }),
     response: healthMute,
-    olderNodeHint: 'update the node',
   },
   unmuteFinding: {
     route: 'DELETE /v1/health/mutes/:code',
@@ -72,7 +71,6 @@ export const healthOperations = {
     role: 'operator',
     params: codeOnly,
     response: (z) => z.object({ code: z.string(), wasMuted: z.boolean() }),
-    olderNodeHint: 'update the node',
   },
 } as const satisfies Operations;
 

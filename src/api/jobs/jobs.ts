@@ -5,7 +5,6 @@ import { ROLES } from '../roles.ts';
 import { DEFAULT_LISTED_JOBS, MAX_LISTED_JOBS } from './limits.ts';
 
 const MAX_WAIT_MS = 60_000;
-const olderNodeHint = 'update the node';
 
 /** The response header in which a stream operation names its job. */
 export const JOB_HEADER = 'x-archipelago-job';
@@ -18,7 +17,7 @@ const jobProgress = (z: Zod) =>
     done: z.number(),
     total: z.number().nullable().describe('null if it is unknown'),
     unit: z.string().describe('a plural noun, such as `bytes`, `records` or `volumes`'),
-    waiting: z.string().exactOptional().describe('why the job waits for its backup target; since 0.5.0'),
+    waiting: z.string().exactOptional().describe('why the job waits for its backup target'),
     phase: z.string().exactOptional().describe('the current step, if each step has its own count'),
   });
 
@@ -46,7 +45,7 @@ export type JobList = Infer<typeof jobList>;
 const jobList = (z: Zod) =>
   z.object({
     jobs: z.array(jobView(z)).describe('running jobs first, then the newest first'),
-    missing: z.array(z.string()).describe('nodes whose jobs are unknown: they do not respond, or run an older version'),
+    missing: z.array(z.string()).describe('nodes whose jobs are unknown, because they do not respond'),
   });
 
 const idOnly = (z: Zod) => z.strictObject({ id: z.string().min(1).max(255) });
@@ -59,7 +58,6 @@ export const jobOperations = {
     query: (z) =>
       z.strictObject({ limit: z.coerce.number().int().min(1).max(MAX_LISTED_JOBS).default(DEFAULT_LISTED_JOBS) }),
     response: jobList,
-    olderNodeHint,
   },
   jobInfo: {
     route: 'GET /v1/jobs/:id',

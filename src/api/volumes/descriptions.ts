@@ -31,11 +31,11 @@ export const volumeSettings = (z: Zod) =>
     lineage: z
       .array(z.string())
       .optional()
-      .describe('itself and its ancestors: CLUSTER-ID for those from before a promotion or a restore; since 0.7.0'),
+      .describe('itself and its ancestors: CLUSTER-ID for those from before a promotion or a restore'),
     predecessors: z
       .array(predecessor(z))
       .optional()
-      .describe('the earlier identities of a promoted volume, the nearest first; since 0.7.0'),
+      .describe('the earlier identities of a promoted volume, the nearest first'),
   });
 
 export type VolumeDescription = Infer<typeof volumeDescription>;
@@ -57,6 +57,5 @@ export const presentVolume = (z: Zod) =>
         isPromoted: z.boolean(),
         isWritten: z.boolean().optional().describe('only with `copiesOf`, and if that is known'),
       })
-      .optional()
-      .describe('since 0.7.0'),
+      .optional(),
   });

@@ -53,17 +53,17 @@ export const volumeFilters = (z: Zod) =>
       'only the descendants of these objects, as /ACCOUNT/BUCKET/NAME',
     ),
     without: repeatable(z, z.enum(COVERAGE_GAPS)).describe(
-      'only volumes without an active schedule, an active backup schedule, or a backup on record; since 0.5.0',
+      'only volumes without an active schedule, an active backup schedule, or a backup on record',
     ),
     internal: z
       .enum(['exclude', 'only'])
       .optional()
-      .describe('the snapshots that backups and exports take for their own use; since 0.5.0'),
+      .describe('the snapshots that backups and exports take for their own use'),
     ids: z
       .string()
       .regex(/^\d{1,16}(,\d{1,16}){0,199}$/, 'must be up to 200 comma-separated ids')
       .optional()
-      .describe('only these ids, comma-separated; since 0.5.0'),
+      .describe('only these ids, comma-separated'),
   });
 
 export type CoverageView = Infer<typeof coverageView>;
@@ -98,7 +98,7 @@ const familyMember = (z: Zod) =>
     size: z.number().nullable(),
     owner: z.string().nullable(),
     createdAt: timestamp(z).nullable(),
-    internal: z.literal(true).optional().describe('only for the snapshot of a backup or an export; since 0.5.0'),
+    internal: z.literal(true).optional().describe('only for the snapshot of a backup or an export'),
   });
 
 export type FamilyView = Infer<typeof familyView>;

@@ -20,7 +20,9 @@ const replacedVolume = (z: Zod) =>
     id: z.string(),
     name: z.string().describe('its name after the replacement'),
     successor: z.string(),
-    writable: z.boolean().describe('true below feature level 7'),
+    writable: z
+      .boolean()
+      .describe('true if an earlier replacement has left it only the label `archipelago/replaced-by`'),
     snapshots: z.array(z.string()).describe('they stay with it, so the successor cannot be reverted to them'),
   });
 
@@ -30,6 +32,6 @@ export interface ReplacementReport {
 }
 
 export const replacementFields = (z: Zod) => ({
-  outdatedReferences: z.array(outdatedReference(z)).optional().describe('since 0.7.0'),
-  replacedVolumes: z.array(replacedVolume(z)).optional().describe('since 0.7.0'),
+  outdatedReferences: z.array(outdatedReference(z)).optional(),
+  replacedVolumes: z.array(replacedVolume(z)).optional(),
 });

@@ -6,7 +6,6 @@ import { nameOnly, volumeView } from './volumes.ts';
 
 export const MAX_TRASH_PAGE = 1000;
 export const MAX_RETENTION_MS = 3650 * 86_400_000;
-const olderNodeHint = 'update the node';
 
 export type TrashView = Infer<typeof trashView>;
 export const trashView = (z: Zod) =>
@@ -36,7 +35,6 @@ export const trashOperations = {
     summary: 'Show the retention and the totals of the trash',
     role: 'reader',
     response: trashView,
-    olderNodeHint,
   },
   setTrashRetention: {
     route: 'POST /v1/trash/retention',
@@ -47,7 +45,6 @@ export const trashOperations = {
         retentionMs: z.int().min(0).max(MAX_RETENTION_MS, 'must be at most 3650 days').describe('0: off'),
       }),
     response: trashView,
-    olderNodeHint,
   },
   listTrash: {
     route: 'GET /v1/trash',
@@ -66,7 +63,6 @@ export const trashOperations = {
           .describe('`removedAt` and `id` of the last entry of the previous page, joined by a slash'),
       }),
     response: (z) => z.array(trashEntryView(z)),
-    olderNodeHint,
   },
   restoreFromTrash: {
     route: 'POST /v1/trash/:name/restore',
@@ -91,7 +87,6 @@ export const trashOperations = {
     summary: 'Remove everything in the trash permanently; also works on a full store',
     role: 'admin',
     response: (z) => z.object({ purged: z.number().describe('the number of volumes and snapshots') }),
-    olderNodeHint,
   },
   protectVolume: {
     route: 'POST /v1/volumes/:name/protect',
@@ -100,7 +95,7 @@ export const trashOperations = {
     params: nameOnly,
     response: (z) =>
       volumeView(z).extend({
-        warnings: z.array(z.string()).optional().describe('present if site backups omit the snapshot; since 0.5.0'),
+        warnings: z.array(z.string()).optional().describe('present if site backups omit the snapshot'),
       }),
   },
   unprotectVolume: {

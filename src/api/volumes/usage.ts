@@ -6,7 +6,6 @@ import type { Infer, Operations, Zod } from '../operation.ts';
 
 const MAX_ROWS = 1_000_000;
 const MAX_AGE_MS = 86_400_000;
-const olderNodeHint = 'update the node';
 
 const quality = (z: Zod) => ({
   accuracy: z
@@ -54,7 +53,6 @@ const storeUsageView = (z: Zod) =>
     unreferencedBytes: z.number().describe('what the next GC cycle frees; includes the data of unreadable maps'),
     reserveBytes: z
       .number()
-      .exactOptional()
       .describe('allocated in advance for work on a full store; part of `usedBytes`, but not of `totalBytes`'),
     usedBytes: z.number().describe('of the whole file system or the pools, as in the cluster status'),
     availableBytes: z.number().nullable(),
@@ -96,7 +94,6 @@ export const usageOperations = {
         maxAgeMs: maxAgeMs(z),
       }),
     response: (z) => z.array(usageTotalView(z)),
-    olderNodeHint,
   },
   trashUsage: {
     route: 'GET /v1/usage/trash',
@@ -105,7 +102,6 @@ export const usageOperations = {
     kind: 'job',
     query: (z) => z.strictObject({ maxAgeMs: maxAgeMs(z) }),
     response: (z) => z.object({ reclaimableBytes: z.number().describe('what only the trash uses'), ...quality(z) }),
-    olderNodeHint,
   },
   storeUsage: {
     route: 'GET /v1/usage/store',
@@ -114,6 +110,5 @@ export const usageOperations = {
     kind: 'job',
     query: (z) => z.strictObject({ maxAgeMs: maxAgeMs(z) }),
     response: storeUsageView,
-    olderNodeHint,
   },
 } as const satisfies Operations;

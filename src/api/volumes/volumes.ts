@@ -25,7 +25,7 @@ const replacement = (z: Zod) =>
   z
     .object({ successor: z.string().describe('its name at that time'), replacedAt: timestamp(z) })
     .exactOptional()
-    .describe('only while the volume refuses writers, because another one has taken its place; since 0.7.0');
+    .describe('only while the volume refuses writers, because another one has taken its place');
 
 export type VolumeView = Infer<typeof volumeView>;
 export const volumeView = (z: Zod) =>
@@ -46,7 +46,7 @@ export const volumeView = (z: Zod) =>
     allocatedBytesOutdated: z
       .literal(true)
       .optional()
-      .describe('only while the count may lack the last writes of the previous owner; since 0.5.0'),
+      .describe('only while the count may lack the last writes of the previous owner'),
     limits: z
       .object({ iops: z.number(), bandwidth: z.number().describe('bytes per second'), burstSeconds: z.number() })
       .exactOptional()
@@ -58,7 +58,7 @@ export const volumeView = (z: Zod) =>
     unresponsiveNodes: z
       .array(z.string())
       .exactOptional()
-      .describe('only if nodes that may have clients did not respond; `clients` is then a lower bound; since 0.5.0'),
+      .describe('only if nodes that may have clients did not respond; `clients` is then a lower bound'),
   });
 
 /** A row of a list that has all fields. A list without `fields` has those of `VolumeView`. */
@@ -66,11 +66,9 @@ export type VolumeRow = Infer<typeof volumeRow>;
 const volumeRow = (z: Zod) =>
   volumeView(z).extend({
     states: z.array(z.enum(VOLUME_STATES)).describe('only if `fields` names it'),
-    children: z
-      .number()
-      .describe('only if `fields` names it: its clones, or its snapshots that are not internal; since 0.5.0'),
-    coverage: coverageView(z).nullable().describe('only if `fields` names it; null for a snapshot; since 0.5.0'),
-    hold: holdView(z).describe('only if `fields` names it: the open mode; since 0.7.0'),
+    children: z.number().describe('only if `fields` names it: its clones, or its snapshots that are not internal'),
+    coverage: coverageView(z).nullable().describe('only if `fields` names it; null for a snapshot'),
+    hold: holdView(z).describe('only if `fields` names it: the open mode'),
   });
 
 function fieldList(z: Zod) {
@@ -96,10 +94,7 @@ const clientView = (z: Zod) =>
   z.object({
     node: z.string().describe('the node to which the client is attached'),
     address: z.string().describe('HOST:PORT; for a client on a Unix socket, the node and a number'),
-    host: z
-      .string()
-      .exactOptional()
-      .describe("the client's IP address or, on a Unix socket, the host of the node; since 0.5.0"),
+    host: z.string().exactOptional().describe("the client's IP address or, on a Unix socket, the host of the node"),
   });
 
 export type HoldView = Infer<typeof holdView>;
@@ -122,7 +117,7 @@ const lockView = (z: Zod) => holdView(z).extend({ name: z.string() });
 export type VolumeInfoView = Infer<typeof volumeInfoView>;
 const volumeInfoView = (z: Zod) =>
   volumeView(z).extend({
-    attached: z.array(clientView(z)).describe('the clients on the nodes that respond; empty below feature level 3'),
+    attached: z.array(clientView(z)).describe('the clients on the nodes that respond'),
     formerNames: z
       .array(
         z.object({
@@ -133,7 +128,7 @@ const volumeInfoView = (z: Zod) =>
         }),
       )
       .exactOptional()
-      .describe('only while writers use a name from before a rename; since 0.6.0'),
+      .describe('only while writers use a name from before a rename'),
     hold: holdView(z).describe('the open mode'),
     revision: z
       .number()
@@ -151,7 +146,7 @@ export const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });
 const newName = (z: Zod) => nameOnly(z).extend({ force: forceName(z) });
 
 const nameWarnings = (z: Zod) =>
-  z.array(z.string()).optional().describe('only if clients may reconnect by the previous name; since 0.6.0');
+  z.array(z.string()).optional().describe('only if clients may reconnect by the previous name');
 
 /** Makes a create request idempotent, so that a client can retry it after a timeout. */
 const createQuery = (z: Zod) =>
@@ -168,7 +163,7 @@ const cloneBody = (z: Zod) =>
   newName(z).extend({
     size: volumeSize(z).optional(),
     account: accountName(z).optional().describe("default: the source's account"),
-    labels: labelMap(z, labelValue(z)).optional().describe('set together with the creation; from feature level 7 on'),
+    labels: labelMap(z, labelValue(z)).optional().describe('set together with the creation'),
   });
 
 export const volumeOperations = {
@@ -181,8 +176,8 @@ export const volumeOperations = {
         limit: z.coerce.number().int().min(1).max(MAX_PAGE_VOLUMES).optional().describe('the page size'),
         after: volumeName(z).optional().describe('only names after this one, which need not exist; for pagination'),
         offset: z.coerce.number().int().min(0).optional().describe('the number of matches to skip'),
-        sort: z.enum(VOLUME_ORDERS).optional().describe('default: `name`, which also orders equal values; since 0.5.0'),
-        order: z.enum(['asc', 'desc']).optional().describe('default: `asc`; since 0.5.0'),
+        sort: z.enum(VOLUME_ORDERS).optional().describe('default: `name`, which also orders equal values'),
+        order: z.enum(['asc', 'desc']).optional().describe('default: `asc`'),
         fields: fieldList(z).optional(),
       }),
     // A client that passes `fields` narrows the type to them.
@@ -221,7 +216,7 @@ export const volumeOperations = {
     query: (z) =>
       z.strictObject({
         ifExists: queryFlag(z, 'return null if it does not exist'),
-        permanent: queryFlag(z, 'bypass the trash; since 0.4.0'),
+        permanent: queryFlag(z, 'bypass the trash'),
       }),
     response: (z) =>
       volumeView(z)
@@ -275,13 +270,13 @@ export const volumeOperations = {
         account: accountName(z)
           .nullable()
           .optional()
-          .describe("default: the object's account, unless other accounts may read it; null: none, since 0.7.0"),
+          .describe("default: the object's account, unless other accounts may read it; null: none"),
         format: z
           .enum(['auto', ...CLONE_FORMATS])
           .default('auto')
           .describe(
             '`auto`: detect the image format; `raw`: use the bytes unchanged; ' +
-              'any other, from feature level 7 on: refuse content of another format',
+              'any other: refuse content of another format',
           ),
       }),
     response: cloneView,
@@ -304,7 +299,7 @@ export const volumeOperations = {
     body: (z) =>
       z.strictObject({
         size: volumeSize(z),
-        ifSize: volumeSize(z).optional().describe('fail with `conflict` unless the volume has this size; since 0.7.0'),
+        ifSize: volumeSize(z).optional().describe('fail with `conflict` unless the volume has this size'),
         shrink: flag(z, 'allow a smaller size'),
         force: flag(z, 'shrink even if clients are attached'),
       }),
@@ -377,7 +372,7 @@ export const volumeOperations = {
         .default({ acceptLoss: false }),
     response: (z) =>
       volumeView(z).extend({
-        warnings: z.array(z.string()).optional().describe('only for a replaced volume; since 0.7.0'),
+        warnings: z.array(z.string()).optional().describe('only for a replaced volume'),
       }),
   },
   diffVolume: {
@@ -414,9 +409,9 @@ export const volumeOperations = {
           .enum(['uri', 'qemu', 'libvirt', 'ganeti'])
           .optional()
           .describe("return this program's configuration as `uri`, as `volume uri --format` does"),
-        pinned: queryFlag(z, 'name the ids of the volume and the cluster; from feature level 6 on'),
-        guest: queryFlag(z, 'use the guest export, for a client that reconnects; from feature level 7 on'),
-        bound: queryFlag(z, "use the guest export, bound to the node's sticky open; from feature level 7 on"),
+        pinned: queryFlag(z, 'name the ids of the volume and the cluster'),
+        guest: queryFlag(z, 'use the guest export, for a client that reconnects'),
+        bound: queryFlag(z, "use the guest export, bound to the node's sticky open"),
       }),
     response: (z) =>
       z.object({
@@ -425,17 +420,14 @@ export const volumeOperations = {
           .string()
           .nullable()
           .exactOptional()
-          .describe('only with the socket alias that all hosts share; null if that leads to another node; since 0.5.0'),
-        tcpUri: z
-          .string()
-          .exactOptional()
-          .describe('only if the node serves NBD over TCP, with TLS as nbds; since 0.4.0'),
+          .describe('only with the socket alias that all hosts share; null if that leads to another node'),
+        tcpUri: z.string().exactOptional().describe('only if the node serves NBD over TCP, with TLS as nbds'),
         reconnectSeconds: z.number().describe('a reconnect timeout that outlasts every self-healing failure'),
         id: z.string(),
         labels: z.record(z.string(), z.string()),
-        clusterId: z.string().exactOptional().describe('only from feature level 6 on; a host device is bound to it'),
-        guestExport: z.string().exactOptional().describe('the name of the guest export; only from feature level 7 on'),
-        readOnly: z.boolean().exactOptional().describe('true for a snapshot or a replaced volume; since 0.6.0'),
+        clusterId: z.string().describe('a host device is bound to it'),
+        guestExport: z.string().describe('the name of the guest export'),
+        readOnly: z.boolean().describe('true for a snapshot or a replaced volume'),
         replaced: replacement(z),
       }),
   },

@@ -1,6 +1,6 @@
 /**
  * Removes the names of tenants' buckets and objects from what readers receive. It examines every string, and
- * recognizes a path by its form, so it also covers new operations, stored texts and the responses of older nodes.
+ * recognizes a path by its form, so it also covers new operations and stored texts.
  */
 import type { JobView } from '../../api/jobs/jobs.ts';
 import { ArchipelagoError } from '../../base/index.ts';

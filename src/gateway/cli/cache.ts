@@ -33,8 +33,7 @@ export function addCacheCommands(program: Command, session: CliSession): void {
     details:
       "Run it after you have changed block objects in the store, or to delete a tenant's data from the hosts. No " +
       'data is lost, but reads are slower until the caches have filled again. A node that is down empties its cache ' +
-      'when it starts. The exit status is 1 if a node has not deleted its files within 5 s, as with a faulty disk. ' +
-      'It needs feature level 6; below that, a restart of the node empties its caches.',
+      'when it starts. The exit status is 1 if a node has not deleted its files within 5 s, as with a faulty disk.',
     examples: ['cache drop'],
     async run({ api }) {
       const view = await api('dropCaches');

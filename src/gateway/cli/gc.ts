@@ -32,7 +32,7 @@ export function addGcCommands(program: Command, session: CliSession): void {
     details:
       'The cluster then removes each of them permanently once no backup uses it. ' +
       '`volume ls --label archipelago/recovered=true` lists them. ' +
-      'To keep one, first run `volume protect` on it, or rename it. Requires feature level 5.',
+      'To keep one, first run `volume protect` on it, or rename it.',
     examples: ['gc unprotect'],
     async run({ api }) {
       const view = await api('unprotectRecovered');

@@ -33,7 +33,7 @@ export function addJobCommands(program: Command, session: CliSession): void {
     async run({ api, options }) {
       const { jobs, missing } = await api('listJobs', { query: { limit: options.limit } });
       if (missing.length > 0)
-        printDiagnostic(`warning: the jobs of ${missing.join(', ')} are unknown: down, or an older version`, 'warn');
+        printDiagnostic(`warning: the jobs of ${missing.join(', ')} are unknown: no response`, 'warn');
       return { json: jobs, text: jobs.length === 0 ? 'No jobs.' : jobTable(jobs) };
     },
   });

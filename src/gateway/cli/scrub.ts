@@ -60,8 +60,7 @@ export function addScrubCommands(program: Command, session: CliSession): void {
     summary: 'Declare a block right that you have restored from a backup of the store',
     details:
       'Name the block by its file or RADOS object. Nodes evict it from their caches, and the next scrub corrects the ' +
-      'hashes that snapshots got during the damage. The checksums of uploaded objects still apply. ' +
-      'It needs feature level 5.',
+      'hashes that snapshots got during the damage. The checksums of uploaded objects still apply.',
     examples: ['scrub accept /srv/store/blocks/000000000000002a/00000003'],
     async run({ api, args }) {
       const view = await api('acceptBlock', { body: parseBlock(args[0]!) });
@@ -85,7 +84,7 @@ export function addHashCommand(volume: Command, session: CliSession): void {
       if (!view.stored && !call.asJson)
         process.stderr.write(
           'warning: the block hashes were not stored, so a scrub cannot verify this snapshot. ' +
-            'That needs feature level 4, free space and, after a recovery, `gc adopt`.\n',
+            'That needs free space and, after a recovery, `gc adopt`.\n',
         );
       return { json: view, text: view.hash };
     },
@@ -164,7 +163,7 @@ function statusReport({ running, last, canceledAt, nextAt, damagedBlocks }: Scru
     ...(last?.unhashedSnapshots
       ? [['not hashed', plural(last.unhashedSnapshots, 'snapshot')] as [string, string]]
       : []),
-    ...(damagedBlocks?.length || (damagedBlocks && last?.ok === false)
+    ...(damagedBlocks.length > 0 || last?.ok === false
       ? [['damaged now', plural(damagedBlocks.length, 'block')] as [string, string]]
       : []),
     ['next', nextAt ?? 'not scheduled'],

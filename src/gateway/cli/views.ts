@@ -58,7 +58,7 @@ function uncountedText(nodes: readonly string[]): string {
 
 const OUTDATED = ' (without the last changes of the previous owner)';
 
-/** `attached` is present only in the response for a single volume, from feature level 3 on. */
+/** `attached` is present only in the response for a single volume. */
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {
   const replacement = replacementText(volume);
   return sheet([
@@ -177,7 +177,7 @@ export function checkReport({ name, ok, blocks, pages, problems }: Output<'check
 
 /** Renders `cluster status`, with the health summary first. */
 export function clusterReport(view: AssessedCluster, listed = view.nodes): string {
-  const { leader, term, quorum, nodes, volumes, snapshots = 0, store } = view;
+  const { leader, term, quorum, nodes, volumes, snapshots, store } = view;
   const available = store.availableBytes === null ? '' : `, ${formatSize(store.availableBytes)} available`;
   const head = sheet([
     ['leader', leader === null || !quorum ? 'none' : `${leader}, term ${term}`],

@@ -1,7 +1,7 @@
 /** The admin operation that empties the read caches of all nodes. */
 import { randomInt } from 'node:crypto';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { pause, requireFeature } from '../../base/index.ts';
+import { pause } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { MAX_DROP_ID } from '../../registry/index.ts';
 
@@ -11,8 +11,6 @@ const POLL_MS = 50;
 export function cacheHandlers(cluster: ClusterAccess) {
   return {
     async dropCaches() {
-      await cluster.barrier();
-      requireFeature(cluster.registry.level, 'cacheStamps', 'dropping the caches without a restart');
       await cluster.propose({ type: 'dropCaches', dropId: randomInt(MAX_DROP_ID) });
       const pending = await cluster.settle();
       const undeleted = await awaitDeletions(
@@ -24,7 +22,7 @@ export function cacheHandlers(cluster: ClusterAccess) {
   } satisfies Partial<AdminHandlers>;
 }
 
-/** Returns the nodes that have not deleted their files in time. Version 0.6.0 does not report those. */
+/** Returns the nodes that have not deleted their files in time. */
 async function awaitDeletions(cluster: ClusterAccess, nodes: readonly string[]) {
   const deadlineMs = cluster.clock.nowMs() + DELETION_WAIT_MS;
   for (let left = nodes; ; await pause(cluster.clock, POLL_MS)) {

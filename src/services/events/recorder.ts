@@ -178,7 +178,7 @@ export class EventRecorder {
       for (const history of this.histories) await this.copyHistory(history, peer, lateAfter);
       return true;
     } catch (error) {
-      // A peer that times out, or runs a version without events, is not asked again.
+      // A peer that times out or fails is not asked again.
       return ArchipelagoError.from(error, 'copying events').code !== 'unavailable';
     }
   }

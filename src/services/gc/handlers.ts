@@ -1,7 +1,7 @@
 /** The handlers for garbage collection. The cycles themselves are run by the leader's schedule. */
 import type { GcView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { type ArchipelagoError, retryUntil, supports } from '../../base/index.ts';
+import { type ArchipelagoError, retryUntil } from '../../base/index.ts';
 import type { BackupParts } from '../../blocker/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
@@ -74,8 +74,7 @@ async function releaseDeleted(cluster: ClusterAccess, files: IndexCaller, signal
   const release = async () => {
     refuseAbandoned(signal);
     // The blocks of a gateway that does not respond wait for a later cycle.
-    if (supports(cluster.registry.level, 'gcRelease'))
-      await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
+    await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
     await files('giveUpGraves', {});
   };
   await cluster.followOwner(() => cluster.barrier(), release, NEW_OWNER_RETRY);
@@ -105,7 +104,7 @@ async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView>
   const { leader } = raft.status();
   const [{ running, progress, unresponsiveNodes }, skipped] = await Promise.all([
     runningCycle(cluster, leader),
-    leader !== null && supports(cluster.registry.level, 'gcSkips') ? cluster.tryNode(leader, 'skippedScans', {}) : null,
+    leader === null ? null : cluster.tryNode(leader, 'skippedScans', {}),
   ]);
   const { last, totals } = cluster.registry.collection();
   const pendingRemovals = cluster.registry.removals.size;

@@ -3,7 +3,6 @@
  * counts as a change. A mistake here can only delay a deletion.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { supports } from '../../base/index.ts';
 import type { RegistryChange } from '../../registry/index.ts';
 import type { GcWorkerOptions } from './options.ts';
 
@@ -56,7 +55,7 @@ export class ScanBaseline {
     const { scan } = this;
     if (scan?.counts === undefined || clock.nowMs() - scan.startedMs >= MAX_BASELINE_AGE_MS) return false;
     const { cycle, wanted, running, hasLeftovers } = registry.collection();
-    return supports(registry.level, 'gcSkips') && running === null && wanted <= cycle && !hasLeftovers;
+    return running === null && wanted <= cycle && !hasLeftovers;
   }
 
   holds(counts: EventCounts): boolean {

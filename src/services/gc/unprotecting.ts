@@ -1,14 +1,6 @@
 /** Ends the protection that `gc adopt` gave to the snapshots of backups. */
 import type { Output } from '../../api/admin.ts';
-import { UNPROTECT_EACH_HINT } from '../../api/gc.ts';
-import {
-  ArchipelagoError,
-  FEATURES,
-  forEachBounded,
-  levelTooLow,
-  RECOVERED_LABEL,
-  supports,
-} from '../../base/index.ts';
+import { type ArchipelagoError, forEachBounded, RECOVERED_LABEL } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { isBackupSnapshot, type VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale } from '../volumes/changing.ts';
@@ -21,11 +13,6 @@ export async function unprotectRecovered(
 ): Promise<Output<'unprotectRecovered'>> {
   const { registry } = cluster;
   await cluster.barrier();
-  // Without a basis, a command could undo a `volume protect` that has overtaken it.
-  if (!supports(registry.level, 'basis')) {
-    const { code, message } = levelTooLow(registry.level, FEATURES.basis, '`gc unprotect`');
-    throw new ArchipelagoError(code, message, { hint: UNPROTECT_EACH_HINT });
-  }
   const snapshots = registry.byIds(registry.indexes.byTrait.ids('backup')).filter(isProtectedByAdoption);
   const unprotected: { id: string; name: string }[] = [];
   await forEachBounded(snapshots, PARALLEL, (listed) => {

@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GcView } from '../../api/gc.ts';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, abbreviate, type ErrorBody, supports, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, abbreviate, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
@@ -99,11 +99,11 @@ export class GcWorker implements LeaderWorker {
 
   /** Scans more often while the store is low on space: no removal frees overwritten blocks or deleted objects. */
   private watchSpace(): void {
-    const { clock, config, registry } = this.options;
+    const { clock, config } = this.options;
     if (config.gc.intervalMs === 0) return;
     this.spaceTimer = clock.setTimer(SPACE_CHECK_MS, () => {
       this.watchSpace();
-      if (supports(registry.level, 'gcScopes') && !this.isCheckingSpace) void this.checkSpace();
+      if (!this.isCheckingSpace) void this.checkSpace();
     });
   }
 
@@ -198,7 +198,7 @@ export class GcWorker implements LeaderWorker {
     if (error === null && begun.position === undefined) this.baseline.completeScan(counts);
     this.seen += seen;
     const { cycle } = begun;
-    const recorded = error !== null && job.signal.aborted ? this.recordable(job.signal.reason) : error;
+    const recorded = error !== null && job.signal.aborted ? job.signal.reason.toBody() : error;
     // The next cycle records the end of one that a deposed leader has stopped.
     if (this.tenure?.isActive)
       await propose<'finishCollection'>({
@@ -213,7 +213,7 @@ export class GcWorker implements LeaderWorker {
   }
 
   private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
-    const { request, clock, registry, propose } = this.options;
+    const { request, clock, propose } = this.options;
     const { signal } = job;
     if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
     const ended = new AbortController();
@@ -233,7 +233,7 @@ export class GcWorker implements LeaderWorker {
         phase === 'sweeping'
           ? { done: listed, total: null, unit: 'objects', phase }
           : { done: volumesRead, total: volumes, unit: 'volumes', phase };
-      if (position === undefined || !supports(registry.level, 'gcScopes') || clock.nowMs() < positionDueMs) return;
+      if (position === undefined || clock.nowMs() < positionDueMs) return;
       positionDueMs = clock.nowMs() + POSITION_MS;
       // Without this record, a successor only repeats more of the sweep.
       await propose<'advanceCollection'>({ type: 'advanceCollection', cycle: begun.cycle, position }).catch(
@@ -248,11 +248,6 @@ export class GcWorker implements LeaderWorker {
       ended.abort();
       signal.removeEventListener('abort', stop);
     }
-  }
-
-  private recordable(reason: ArchipelagoError): ErrorBody {
-    const isKnown = reason.code !== 'cancelled' || supports(this.options.registry.level, 'jobs');
-    return { ...reason.toBody(), ...(!isKnown && { code: 'conflict' }) };
   }
 
   private requestCheckpoints(): Promise<EventCounts> {

@@ -6,7 +6,7 @@ import type { ClusterView, HealthView } from '../../api/admin.ts';
 import type { HealthFacts } from '../../api/health/facts.ts';
 import { votersOf } from '../../api/health/health.ts';
 import type { ClockReading } from '../../api/health/rules/clock.ts';
-import { CoalescedRuns, supports } from '../../base/index.ts';
+import { CoalescedRuns } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import { SMALL_CLUSTER_NODES } from '../../registry/index.ts';
@@ -64,7 +64,7 @@ export class HealthMonitor {
   async forScrape(): Promise<HealthView> {
     const { cluster, raft, links } = this.options;
     const { leader, voters } = raft.status();
-    if (voters.includes(cluster.node) || !supports(cluster.registry.level, 'sharedHealth')) return this.recent();
+    if (voters.includes(cluster.node)) return this.recent();
     const voter = [leader, ...voters].find((node) => node !== null && links.isConnected(node));
     return (voter && (await cluster.tryNode(voter, 'health', {}, LEADER_TIMEOUT_MS + MIN_CALL_MS))) || this.recent();
   }
@@ -130,7 +130,6 @@ export class HealthMonitor {
 
   private async measureLeader(timeoutMs: number): Promise<Survey['leader']> {
     const { cluster } = this.options;
-    if (!supports(cluster.registry.level, 'diagnostics')) return 'unsupported';
     const node = this.reachableLeader();
     if (node === null) return 'failed';
     const fact = await cluster.tryNode(node, 'measure', {}, timeoutMs);

@@ -84,8 +84,6 @@ async function atJob<Name extends Exclude<keyof JobMethods, 'jobs'>>(
     return (await cluster.atNode(node, method, parameters as never)) as ResultOf<JobMethods, Name>;
   } catch (error) {
     const { code } = ArchipelagoError.from(error, method);
-    // An older node lacks the method, and has no jobs with ids.
-    if (code === 'invalid-argument') throw unknown();
     if (code !== 'unavailable' && code !== 'timeout') throw error;
     throw new ArchipelagoError(code, `the state of job ${id} is unknown: its node ${node} does not respond`, {
       cause: error,

@@ -6,7 +6,6 @@ import {
   type LivenessEpoch,
   type Log,
   pause,
-  supports,
   type VolumeId,
   withTimeout,
 } from '../../base/index.ts';
@@ -26,7 +25,6 @@ export interface NamedWritersOptions {
   readonly node: string;
   readonly bootId: string;
   readonly recordOf: (id: VolumeId) => VolumeRecord | null;
-  readonly level: () => number;
   readonly livenessEpoch: () => LivenessEpoch;
   /** Behaves like `proposeUntilKnown`, so that an older note never overtakes a newer one. */
   readonly propose: (command: Extract<Command, { type: 'noteWriters' }>) => Promise<unknown>;
@@ -125,7 +123,7 @@ export class NamedWriters implements WriterLog {
     if (inFlight !== null) await withTimeout(inFlight, RECORD_TIMEOUT_MS, this.options.clock).catch(() => undefined);
   }
 
-  /** Records the writers that attached below the feature level, or that were dropped while this node was expired. */
+  /** Records the writers that were dropped while this node was expired. */
   reconcile(ids: Iterable<VolumeId> = this.attached.keys()): void {
     const { node, recordOf } = this.options;
     for (const id of ids) {
@@ -175,9 +173,9 @@ export class NamedWriters implements WriterLog {
 
   private note(use: NameUse & Partial<Peer>, event: WriterNote['event']): void {
     const { id, name } = use;
-    const { level, recordOf, bootId } = this.options;
+    const { recordOf, bootId } = this.options;
     this.savePids();
-    if (this.isStopped || !supports(level(), 'namedWriters') || recordOf(id) === null) return;
+    if (this.isStopped || recordOf(id) === null) return;
     const earlier = this.pending.get(keyOf(use));
     const writers = this.writersOf(use);
     const usesTcp = earlier?.bootId === null || [use, ...writers].some(({ isLocal }) => isLocal === false);

@@ -3,7 +3,7 @@
 import type { Output, ScrubView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, requireFeature, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -22,7 +22,6 @@ export function scrubHandlers(cluster: ClusterAccess, config: NodeConfig, runJob
   return {
     async startScrub() {
       await cluster.barrier();
-      requireFeature(registry.level, 'scrub', 'a scrub');
       const latest = registry.scrub().run;
       const run = await cluster.propose({ type: 'beginScrub', startedAt: cluster.now(), isPeriodic: false });
       return { run, joined: run === latest };
@@ -82,9 +81,7 @@ export function scrubResults(registry: Registry): Omit<ScrubView, 'nextAt'> {
       finishedAt: last.finishedAt,
       ...findingsView(last.findings),
     },
-    ...(supports(registry.level, 'damageRecord') && {
-      damagedBlocks: registry.damageInUse().map(({ generation, index, sha256 }) => ({ generation, index, sha256 })),
-    }),
+    damagedBlocks: registry.damageInUse().map(({ generation, index, sha256 }) => ({ generation, index, sha256 })),
     canceledAt,
   };
 }
@@ -148,7 +145,7 @@ class SnapshotHashes {
   private async compute({ id, root, sizeBytes, blockSizeBytes }: VolumeRecord, { signal, report }: WorkControl) {
     const { registry, clock } = this.cluster;
     // After a recovery, the object index may still be waiting for adoption.
-    const usesIndex = supports(registry.level, 'scrub') && !registry.awaitsAdoption;
+    const usesIndex = !registry.awaitsAdoption;
     const parameters = { config: this.config, map: { root, sizeBytes, blockSizeBytes }, usesIndex };
     const hashed = ({ offset }: { offset: number }) => {
       const done = Math.max(offset, this.offsets.get(id) ?? 0);

@@ -41,7 +41,7 @@ export async function snapshotDamage(
   };
 }
 
-/** A client takes `not-found` for a node that lacks the route. */
+/** A client takes `not-found` for a snapshot that was removed. */
 const unreadableMap =
   (name: string) =>
   (cause: unknown): never => {

@@ -10,7 +10,6 @@ import {
   type Clock,
   type Log,
   pause,
-  supports,
   type Timer,
   type VolumeId,
 } from '../../base/index.ts';
@@ -53,7 +52,7 @@ export interface ScrubWorkerOptions {
 export function nextScrubMs(registry: Registry, { intervalMs }: NodeConfig['scrub'], nowMs: number): number | null {
   const { running, last, canceledAt } = registry.scrub();
   const since = canceledAt ?? last?.finishedAt ?? registry.table()?.createdAt;
-  if (running !== null || since === undefined || intervalMs === 0 || !supports(registry.level, 'scrub')) return null;
+  if (running !== null || since === undefined || intervalMs === 0) return null;
   // A clock that was ahead has hidden the age of the last run. The next run replaces its time.
   return Date.parse(since) > nowMs + MAX_SKEW_MS ? nowMs : Date.parse(since) + intervalMs;
 }
@@ -87,7 +86,7 @@ export class ScrubWorker implements LeaderWorker {
 
   registryChanged(change: RegistryChange): void {
     const isNewIndex = change.kind === 'volume' && change.volume.kind === 'table' && change.previous === null;
-    if (isNewIndex || change.kind === 'scrub' || change.kind === 'level' || change.kind === 'reset') this.plan();
+    if (isNewIndex || change.kind === 'scrub' || change.kind === 'reset') this.plan();
   }
 
   private plan(): void {

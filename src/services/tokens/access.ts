@@ -2,7 +2,7 @@
 
 import type { AdminHandlers } from '../../api/handlers.ts';
 import type { GrantView } from '../../api/volumes/access.ts';
-import { ArchipelagoError, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { NOT_BACKED_UP, type RevocationOptions, saveBackup } from '../../cluster/revocations.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -21,7 +21,6 @@ export function accessHandlers(cluster: ClusterAccess, options: RevocationOption
     },
     async grantAccess({ name, body: grant }, { signal }) {
       const before = await cluster.find(name);
-      requireFeature(registry.level, 'accessGrants', 'an access grant');
       const request = { volume: `id:${before.id}`, first: before, signal };
       let isReplacement = false;
       const record = await proposeChange(cluster, request, (current) => {
@@ -38,8 +37,7 @@ export function accessHandlers(cluster: ClusterAccess, options: RevocationOption
       const refuse = async (error: unknown): Promise<never> => {
         const isMissing = error instanceof ArchipelagoError && error.code === 'not-found';
         const current = registry.byId(record.id);
-        if (isMissing && current !== null && supports(registry.level, 'accessGrants'))
-          await enforceGrant(cluster, current, client);
+        if (isMissing && current !== null) await enforceGrant(cluster, current, client);
         throw error;
       };
       if (grant === undefined) {

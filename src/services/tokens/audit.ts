@@ -1,7 +1,7 @@
 /** The handler that merges the audit logs of all nodes. It needs no quorum. */
 import type { AuditEntry } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { batchesOf, forEachBounded, supports } from '../../base/index.ts';
+import { batchesOf, forEachBounded } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 
 /** Each response can have a megabyte. */
@@ -14,10 +14,7 @@ export function auditHandlers(cluster: ClusterAccess) {
       let entries: AuditEntry[] = [];
       let suppressed = 0;
       const missing: string[] = [];
-      const reachesOthers = supports(cluster.registry.level, 'tokens');
-      if (!reachesOthers) missing.push(...cluster.members().filter((node) => node !== cluster.node));
-      const called = reachesOthers ? cluster.members() : [cluster.node];
-      await forEachBounded(batchesOf(called, BATCH_NODES), PARALLEL_BATCHES, async (nodes) => {
+      await forEachBounded(batchesOf(cluster.members(), BATCH_NODES), PARALLEL_BATCHES, async (nodes) => {
         const parts = await cluster.tryNodes(nodes, 'audit', () => ({ limit }));
         missing.push(...nodes.filter((_, place) => parts[place] === null));
         entries = newestOfEachKind([...entries, ...parts.flatMap((part) => part?.entries ?? [])], limit);

@@ -4,7 +4,7 @@
  */
 import type { Input } from '../../api/handlers.ts';
 import { type BucketRights, NO_BUCKET_RIGHTS } from '../../api/roles.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Registry, Token } from '../../registry/index.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
@@ -26,7 +26,6 @@ export async function bindBuckets(
       "only a token with the role 'operator' has buckets",
       'an admin may use all buckets, and a reader none',
     );
-  requireFeature(registry.level, 'tokenBuckets', 'a token with buckets');
   const listed = [...new Set(paths)].sort().map((path) => {
     const [, account = '', bucket = ''] = path.split('/');
     if (bucket === SNAPSHOTS_BUCKET)

@@ -1,7 +1,7 @@
 /** The handlers for the tokens of the admin API. */
 import type { Output, TokenView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, requireFeature, SerialQueue } from '../../base/index.ts';
+import { ArchipelagoError, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { proposeUntilKnown } from '../../cluster/proposing.ts';
 import { type RevocationOptions, saveBackup } from '../../cluster/revocations.ts';
@@ -22,7 +22,6 @@ export function tokenHandlers(cluster: ClusterAccess, options: TokenOptions) {
   return {
     async createToken({ body }, { signal }) {
       await cluster.barrier();
-      requireFeature(registry.level, 'tokens', 'a token');
       return createToken(cluster, creations, body, await bindBuckets(cluster, body), signal);
     },
     async listTokens() {

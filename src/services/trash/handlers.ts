@@ -34,7 +34,6 @@ export function trashHandlers(cluster: ClusterAccess) {
     async setTrashRetention({ body: { retentionMs } }, { signal }) {
       await cluster.barrier();
       refuseAbandoned(signal);
-      // Below the feature level of the command, the trash is off already.
       if (retentionMs !== registry.trash().retentionMs)
         await cluster.propose({ type: 'setTrashRetention', retentionMs });
       return { ...trashView(registry), retentionMs };

@@ -1,5 +1,5 @@
 /** `volume accept`: serves a doubtful or replaced volume, or one whose log has lost data, in its current state. */
-import { ArchipelagoError, DOUBT_LABEL, REPLACED_LABEL, supports } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, REPLACED_LABEL } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { NODE_METHODS } from '../../cluster/protocol.ts';
 import { doubtOf, isReplaced, type VolumeRecord } from '../../registry/index.ts';
@@ -30,12 +30,8 @@ export async function acceptVolume(
       'if it is permanently missing or truncated, --i-accept-loss serves the remaining data';
     throw new ArchipelagoError('corrupt', damage.message, { cause: damage, hint });
   }
-  // Below that level, a recovered volume has only the mark. For any other volume, the registry's error names the
-  // required level.
-  if (supports(registry.level, 'logEnds') || doubtOf(record) === null) {
-    // The attempt to open the log has used an epoch.
-    await cluster.propose({ type: 'forgetLog', id, epoch: (await latest()).epoch });
-  }
+  // The attempt to open the log has used an epoch.
+  await cluster.propose({ type: 'forgetLog', id, epoch: (await latest()).epoch });
   // The owner records the log again when it opens it.
   await open(await clearMark());
   return latest();

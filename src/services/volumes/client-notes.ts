@@ -1,5 +1,5 @@
 /** Keeps the registry's record of the volumes that have clients at this node up to date. */
-import { batchesOf, type Clock, CoalescedRuns, type Log, supports, type VolumeId } from '../../base/index.ts';
+import { batchesOf, type Clock, CoalescedRuns, type Log, type VolumeId } from '../../base/index.ts';
 import type { Attachments } from '../../cluster/fanout/methods.ts';
 import type { Command, Registry } from '../../registry/index.ts';
 import type { VolumeStats } from '../../volume/index.ts';
@@ -74,8 +74,7 @@ export class ClientNotes {
     const { node, registry, propose } = this.options;
     const { ids, livenessEpoch } = this.latest!;
     const own = registry.node(node);
-    if (!supports(registry.level, 'clientNodes') || ids === null || !own?.alive || own.livenessEpoch !== livenessEpoch)
-      return;
+    if (ids === null || !own?.alive || own.livenessEpoch !== livenessEpoch) return;
     const actual = new Set<VolumeId>(ids.filter((id) => registry.recordById(id) !== null));
     const recorded = new Set(registry.volumesWithClientsAt(node));
     const differing = [...actual, ...recorded].filter((id) => actual.has(id) !== recorded.has(id) && !this.awaits(id));

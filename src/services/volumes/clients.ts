@@ -1,6 +1,6 @@
 /** Lists and disconnects the clients of a volume, on all nodes. */
 import type { ClientView, Output } from '../../api/admin.ts';
-import { isAddressOf, supports } from '../../base/index.ts';
+import { isAddressOf } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { endpointOf } from '../../daemon/announced.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -15,8 +15,6 @@ export async function listClients(
   attachedAs?: string,
 ): Promise<{ attached: ClientView[]; unresponsiveNodes: string[] }> {
   const { id, name } = record;
-  // Older nodes lack the method.
-  if (!supports(cluster.registry.level, 'clientLists')) return { attached: [], unresponsiveNodes: [] };
   const { nodes, reported } = await findClientNodes(cluster, record);
   const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name, attachedAs }));
   const failed = nodes.flatMap((node, place) => (lists[place] === null ? { node, reported: reported.get(node) } : []));

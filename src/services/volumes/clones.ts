@@ -1,13 +1,13 @@
 /**
- * The handlers that clone snapshots, volumes and stored objects, and assign the clone's account. A clone shares the
- * blocks of its source, so no data is copied.
+ * The handlers that clone snapshots, volumes and stored objects. A clone shares the blocks of its source, so no data
+ * is copied.
  */
 import { posix } from 'node:path';
 import type { CloneView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
 import type { Principal } from '../../api/roles.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, requireFeature, SECTOR_BYTES, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { DiskRequest, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
@@ -79,13 +79,6 @@ async function createClone(
   return { ...view, account, accountInherited: account !== null && body.account === undefined, warnings };
 }
 
-/** Returns null if the request has no labels. The registry must be up to date. */
-function labelsOf({ registry }: ClusterAccess, { labels = {} }: Pick<CloneBody, 'labels'>) {
-  if (Object.keys(labels).length === 0) return null;
-  requireFeature(registry.level, 'cloneOptions', 'a clone with labels');
-  return labels;
-}
-
 /** A retry must not depend on the source, which may have changed. The registry must be up to date. */
 function refuseTakenName({ registry }: ClusterAccess, name: string): void {
   if (!registry.isTaken(name)) return;
@@ -96,17 +89,15 @@ function refuseTakenName({ registry }: ClusterAccess, name: string): void {
 
 async function cloneSnapshot(cluster: ClusterAccess, snapshot: VolumeRecord, body: CloneBody): Promise<VolumeRecord> {
   refuseDoubtful(snapshot);
-  const { name, size = null, account } = body;
+  const { name, size = null, account, labels: requested = {} } = body;
   const fields = { snapshotId: snapshot.id, name, sizeBytes: size, createdAt: cluster.now() };
-  const requested = labelsOf(cluster, body);
-  if (requested !== null) {
+  if (Object.keys(requested).length > 0) {
     const labels = { ...requested, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };
     return cluster.propose({ type: 'cloneLabelled', ...fields, labels });
   }
-  if (account !== undefined && supports(cluster.registry.level, 'accountClones'))
-    return cluster.propose({ type: 'cloneForAccount', ...fields, account });
-  const record = await cluster.propose({ type: 'clone', ...fields });
-  return account === undefined ? record : assignAccount(cluster, record, account);
+  return cluster.propose(
+    account === undefined ? { type: 'clone', ...fields } : { type: 'cloneForAccount', ...fields, account },
+  );
 }
 
 async function cloneVolume(
@@ -116,7 +107,6 @@ async function cloneVolume(
   signal: AbortSignal,
 ): Promise<VolumeRecord> {
   const volume = await cluster.find(name);
-  requireFeature(cluster.registry.level, 'cloneOptions', 'a clone of a volume');
   if (volume.kind !== 'volume')
     throw new ArchipelagoError('invalid-argument', `'${volume.name}' is a snapshot, not a volume`, {
       hint: 'clone it as a snapshot',
@@ -139,14 +129,12 @@ async function cloneObject(
   { principal, warnings, job }: { principal: Principal; warnings: string[]; job: JobControl },
 ): Promise<VolumeRecord> {
   const { registry } = cluster;
-  const { file, name, size, format } = request;
+  const { file, name, size, format, labels = {} } = request;
   const createdAt = cluster.now();
   const key = parseObjectPath(file);
   await cluster.barrier();
   const segmentBuckets = authorizeOpenBucket(registry, principal, key, 'clone from');
-  const labels = labelsOf(cluster, request);
   const isNamed = format !== 'auto' && format !== 'raw';
-  if (isNamed) requireFeature(registry.level, 'cloneOptions', `a clone with the format ${format}`);
   refuseTakenName(cluster, name);
   const query: DiskRequest = {
     ...key,
@@ -177,34 +165,20 @@ async function cloneObject(
     sizeBytes: size ?? minBytes,
     blockSizeBytes: disk.blockBytes,
     account: account ?? '',
+    image: file,
     createdAt,
   };
   const record = await cluster.propose(
-    labels !== null
-      ? { type: 'cloneImageLabelled', ...fields, image: file, labels }
-      : supports(registry.level, 'lineage')
-        ? { type: 'cloneImage', ...fields, image: file }
-        : { type: 'cloneFile', ...fields },
+    Object.keys(labels).length > 0
+      ? { type: 'cloneImageLabelled', ...fields, labels }
+      : { type: 'cloneImage', ...fields },
   );
   if (account === null && request.account === undefined)
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(key.name));
   if (format === 'auto' && named !== 'raw' && (disk.segmentsBytes ?? object?.size) === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: it was cloned as a raw disk`);
-  return assignAccount(cluster, record, account);
-}
-
-/**
- * Corrects the label without the feature `accountClones`. Then `cloneFile` without an account leaves an empty label,
- * which matches no account.
- */
-async function assignAccount(
-  cluster: ClusterAccess,
-  record: VolumeRecord,
-  account: string | null,
-): Promise<VolumeRecord> {
-  if ((record.labels[ACCOUNT_LABEL] ?? null) === account) return record;
-  return cluster.propose({ type: 'label', id: record.id, labels: { [ACCOUNT_LABEL]: account } });
+  return record;
 }
 
 export const volumeBytesOf = ({ size }: ObjectDisk) => Math.ceil(size / SECTOR_BYTES) * SECTOR_BYTES;

@@ -2,7 +2,7 @@
  * Ending an ownership as a barrier. All I/O that any node had in flight for the volume completes with the ownership or
  * is rejected. Further I/O needs the next epoch, which a node receives only after all earlier registry changes.
  */
-import { ArchipelagoError, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, retryUntil } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import { seal } from '../../cluster/sealing.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -18,7 +18,6 @@ const RESPONSE_TIMEOUT_MS = 2000;
  * this node dies, the leader executes the seal request of the commit.
  */
 export async function stopIsolatedOwners(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
-  if (!supports(cluster.registry.level, 'seals')) return;
   const { owner } = record;
   const responds =
     owner !== null &&

@@ -7,14 +7,7 @@
 import type { VolumeView } from '../../api/admin.ts';
 import type { Input, Stream } from '../../api/handlers.ts';
 import { type Job, onAbort, startJob } from '../../api/jobs/job.ts';
-import {
-  ArchipelagoError,
-  EXPORT_LABEL,
-  supports,
-  temporaryKindOf,
-  withSuffix,
-  withTimeout,
-} from '../../base/index.ts';
+import { ArchipelagoError, EXPORT_LABEL, temporaryKindOf, withSuffix, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { incarnationOf, type VolumeRecord } from '../../registry/index.ts';
 import { cleanUpInBackground, retryCleanup } from './cleanup.ts';
@@ -27,8 +20,8 @@ import { removeRecord } from './removing.ts';
 const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200 };
 /** How long the response to a clone waits for that removal, which then continues without it. */
 const CLONE_REMOVAL_WAIT_MS = 10_000;
-/** The names that `volume export` chooses. */
-const GENERATED_NAME = /@export-[0-9a-f]{8}$/;
+/** The names that `volume export` and `cloneVolume` choose. */
+const GENERATED_NAME = /@(export-[0-9a-f]{8}|clone-.+-\d+-\d+)$/;
 
 export class ExportSnapshots {
   private readonly cluster: ClusterAccess;
@@ -46,7 +39,7 @@ export class ExportSnapshots {
     const snapshot = await this.take(volume, name, connection);
     const job = startExport(volume, connection, (isCancelled) => this.cleanUp(snapshot, { isCancelled }));
     try {
-      // Below level 5, the snapshot has no label yet.
+      // The snapshot has the label already. This command gives it a revision, for `mayBeRenamed`.
       const value = await labelVolume(cluster, name, { [EXPORT_LABEL]: cluster.node });
       connection.throwIfAborted();
       return { value, job };
@@ -118,9 +111,12 @@ export class ExportSnapshots {
       // A recovery may have lost the rename or the protection of an earlier one.
       .filter(({ id }) => incarnationOf(id) === registry.incarnation)
       .filter((record) => this.isLeftover(record));
-    // Before the upgrade, version 0.4.0 may have renamed a snapshot without removing its label.
-    const mayBeRenamed = (name: string) => !supports(registry.level, 'exportSnapshots') && !GENERATED_NAME.test(name);
-    await Promise.all(leftovers.map((snapshot) => this.cleanUp(snapshot, { isKept: mayBeRenamed(snapshot.name) })));
+    await Promise.all(leftovers.map((snapshot) => this.cleanUp(snapshot, { isKept: this.mayBeRenamed(snapshot) })));
+  }
+
+  /** A record that 0.4.0 stored has no revision, and still has the label if the operator has renamed the snapshot. */
+  private mayBeRenamed({ id, name }: VolumeRecord): boolean {
+    return this.cluster.registry.revisionsOf(id).settings === 0 && !GENERATED_NAME.test(name);
   }
 
   /** Keeps a snapshot that the operator has renamed or protected, and any other volume with its name. Never rejects. */

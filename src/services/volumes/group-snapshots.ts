@@ -1,6 +1,6 @@
 /** The handler for group snapshots. The node that receives the request is the coordinator. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, GROUP_LABEL, refuseProblem, requireFeature, volumeNameProblem } from '../../base/index.ts';
+import { ArchipelagoError, GROUP_LABEL, refuseProblem, volumeNameProblem } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { type Registry, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
@@ -73,7 +73,6 @@ export async function findSources(
   nameOf: (volume: string) => string,
 ) {
   const records = await Promise.all(volumes.map((name) => cluster.find(name)));
-  requireFeature(cluster.registry.level, 'groupSnapshots', 'a group snapshot');
   return records.map((volume, place): Source => {
     if (volume.kind !== 'volume')
       throw new ArchipelagoError('read-only', `'${volume.name}' is a snapshot`, { hint: 'a group has only volumes' });

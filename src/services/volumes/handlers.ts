@@ -3,7 +3,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, refuseReplaced, requireFeature, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, refuseReplaced, supports } from '../../base/index.ts';
 import { type ClusterAccess, unknownNode } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -160,7 +160,6 @@ function resizeVolume(
  * registry refuses the resize if another one has come in between.
  */
 function requireSize({ registry }: ClusterAccess, record: VolumeRecord, expectedBytes: number): void {
-  requireFeature(registry.level, 'basis', 'a resize that depends on the current size');
   const { name, sizeBytes } = registry.recordById(record.id) ?? record;
   if (sizeBytes === expectedBytes) return;
   throw new ArchipelagoError(

@@ -4,7 +4,7 @@
  */
 
 import type { VolumeView } from '../../api/admin.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import { viewVolume } from './lists.ts';
@@ -76,9 +76,9 @@ function describeMismatch(
   }
   if (image !== undefined && existing.image !== image) {
     if (existing.image !== undefined) return `it was created from object:${existing.image}`;
-    // A clone that was created below this level has a map, but neither a GC scope nor a record of its object.
-    const mayBeOlderClone = !supports(registry.level, 'lineage') || (existing.root !== null && !existing.gcScope);
-    if (!mayBeOlderClone) return 'it was not created from an object';
+    // A clone that was stored without lineage has a map, but neither a GC scope nor a record of its object.
+    const mayBeClone = existing.root !== null && !existing.gcScope;
+    if (!mayBeClone) return 'it was not created from an object';
   }
   if (sizeBytes !== undefined && existing.sizeBytes !== sizeBytes)
     return `it has ${existing.sizeBytes} bytes, not ${sizeBytes}`;

@@ -128,7 +128,7 @@ class ClusterLoad {
     };
   }
 
-  /** Returns null for a node that is unreachable or slow, is restarting, or is too old to have the method. */
+  /** Returns null for a node that is unreachable, slow or restarting. */
   private async request(nodes: readonly string[], query: LoadQuery): Promise<(NodeLoad | null)[]> {
     const { cluster } = this;
     const call = (called: readonly string[]) =>

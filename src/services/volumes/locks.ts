@@ -4,7 +4,7 @@
  */
 import type { LockView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
-import { ArchipelagoError, type LivenessEpoch, requireFeature, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, type LivenessEpoch, requireFeature, retryUntil } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS, unknownNode } from '../../cluster/cluster-access.ts';
 import type { Command, VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale } from './changing.ts';
@@ -135,8 +135,8 @@ async function apply(
   const record = await change.propose(command);
   const fences =
     command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);
-  // The owner may still have writes of the fenced nodes in flight. Below level 3, no request can make it end them.
-  if (fences && supports(cluster.registry.level, 'release')) await endOwnership(cluster, record);
+  // The owner may still have writes of the fenced nodes in flight.
+  if (fences) await endOwnership(cluster, record);
   else await waitForOwner(cluster, record);
   await waitForNode(cluster, node);
   return lockView(cluster.registry.byId(record.id) ?? record);

@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Principal, requireRole } from '../../api/roles.ts';
-import { ArchipelagoError, requireFeature } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type IndexCaller,
@@ -29,7 +29,6 @@ export function publishingHandlers(cluster: ClusterAccess, files: IndexCaller) {
     async publishSnapshot({ name, query, body: { file } }, { principal }) {
       const key = parseNewObjectPath(file);
       const snapshot = await cluster.find(name);
-      requireFeature(registry.level, 'tokenBuckets', 'publishing a snapshot');
       const authorize = () => {
         authorizeOpenBucket(registry, principal, key, 'publish in');
         checkSource(registry, registry.recordById(snapshot.id) ?? snapshot, key, principal);

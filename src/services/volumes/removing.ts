@@ -48,10 +48,7 @@ export async function removeRecord(cluster: ClusterAccess, record: VolumeRecord)
   await attempt(cluster, new VolumeChange(cluster, record), {});
 }
 
-/**
- * Moves a record to the trash, unless its name, labels or size differ from those of `seen`, or its map from `root`. It
- * needs feature level 7.
- */
+/** Moves a record to the trash, unless its name, labels or size differ from `seen`, or its map from `root`. */
 export async function trashUnchanged(
   cluster: ClusterAccess,
   seen: VolumeRecord,

@@ -3,7 +3,7 @@
  * definitions of guests, so it lists the export name that they would have.
  */
 import type { OutdatedReference, ReplacedVolume } from '../../api/volumes/replacements.ts';
-import { CLAIM_LABEL, MOUNTED_LABEL, supports, type VolumeId } from '../../base/index.ts';
+import { CLAIM_LABEL, MOUNTED_LABEL, type VolumeId } from '../../base/index.ts';
 import { pinnedExportName } from '../../gateway/nbd/export-names.ts';
 import { isReplaced, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { isInternal, isListed } from './filters.ts';
@@ -63,6 +63,6 @@ export function describeReplaced(
     .byIds(registry.indexes.byOrigin.ids(record.id))
     .filter((each) => isListed(each) && !isInternal(each))
     .map((each) => each.name);
-  const writable = isReplaced(record) ? record.replaced === undefined : !supports(registry.level, 'replacedVolumes');
+  const writable = isReplaced(record) && record.replaced === undefined;
   return { id: String(record.id), name, successor, writable, snapshots: snapshots.sort() };
 }

@@ -1,6 +1,6 @@
 /** How commands treat the former names that the writers of a renamed volume still use (ADR 49). */
 import type { VolumeInfoView } from '../../api/admin.ts';
-import { ArchipelagoError, hasReason, retryUntil, supports } from '../../base/index.ts';
+import { ArchipelagoError, hasReason, retryUntil } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import { type Registry, reservedNameError, reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { endOwnership } from './ending-ownership.ts';
@@ -44,8 +44,7 @@ export async function refuseReservation(cluster: ClusterAccess, name: string): P
  * volume once the ownership has ended, because it receives the next epoch only after the change.
  */
 export async function stopStaleLookups(cluster: ClusterAccess, record: VolumeRecord): Promise<void> {
-  const mayBeServed = !record.clean && supports(cluster.registry.level, 'release');
-  if (mayBeServed && (await cluster.settle()).length > 0) await endOwnership(cluster, record);
+  if (!record.clean && (await cluster.settle()).length > 0) await endOwnership(cluster, record);
 }
 
 /** A removal would free the reserved names of a volume. */

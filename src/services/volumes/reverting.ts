@@ -2,7 +2,7 @@
  * Rolls a volume back to a snapshot. The registry reverts only a volume without an owner, so the owner releases it
  * first. The volume must have no clients, because their caches would no longer match it.
  */
-import { ArchipelagoError, DOUBT_LABEL, refuseReplaced, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, refuseReplaced, type VolumeId } from '../../base/index.ts';
 import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import { sealToDiscard } from '../../cluster/sealing.ts';
 import {
@@ -73,7 +73,7 @@ async function attempt(cluster: ClusterAccess, change: VolumeChange, snapshotId:
   refuseProtected(record, 'reverted');
   await refuseInUse(cluster, record, 'revert');
   // A client that attaches from now on makes a node the owner, under a new epoch.
-  if (owner !== null && supports(registry.level, 'release')) {
+  if (owner !== null) {
     await change.send('release', {});
     throw new ArchipelagoError('stale-epoch', `volume '${name}' was just released`);
   }

@@ -7,16 +7,14 @@
  * 3. One registry command renames it, removes the labels that select it, and marks it as replaced.
  *
  * Invariant: that command applies only at the epoch that was sealed, so no client writes to outdated data afterwards.
- * Below feature level 7, the volume is only labelled and renamed, and stays writable.
  */
-import { ArchipelagoError, labelPolicy, REPLACED_LABEL, supports } from '../../base/index.ts';
+import { ArchipelagoError, labelPolicy, REPLACED_LABEL } from '../../base/index.ts';
 import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import { seal } from '../../cluster/sealing.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { sealOfAllOwners } from '../../volume/index.ts';
 import { changeVolume } from './changing.ts';
 import { refuseInUse } from './in-use.ts';
-import { renameVolume } from './renaming.ts';
 
 /** How long the owner may take to release the volume. */
 const TIMEOUT_MS = 30_000;
@@ -30,7 +28,7 @@ export interface Successor {
 }
 
 /**
- * Renames a volume that has no clients. From feature level 7, it then refuses writers until an operator accepts it.
+ * Renames a volume that has no clients. It then refuses writers until an operator accepts it.
  * `first` must have been read after a barrier. The call is safe to repeat.
  */
 export async function setAside(
@@ -39,7 +37,6 @@ export async function setAside(
   name: string,
   successor: Successor,
 ): Promise<VolumeRecord> {
-  if (!supports(cluster.registry.level, 'replacedVolumes')) return renameAndLabel(cluster, first, name, successor);
   const { id } = first;
   const retryOn = (error: ArchipelagoError) => error.code === 'timeout' || hadNoEffect(error);
   return changeVolume(cluster, { volume: `id:${id}`, first, timeoutMs: TIMEOUT_MS, retryOn }, async (change) => {
@@ -58,14 +55,6 @@ export async function setAside(
     const labels = labelChanges(record, successor);
     return change.propose({ type: 'setAside', id, epoch: record.epoch, name, labels, replacement });
   });
-}
-
-/** The volume stays writable, and the health assessment reports its clients. */
-async function renameAndLabel(cluster: ClusterAccess, record: VolumeRecord, name: string, successor: Successor) {
-  const { id } = record;
-  if (name !== record.name) await refuseInUse(cluster, record, 'revert');
-  const labelled = await cluster.propose({ type: 'label', id, labels: labelChanges(record, successor) });
-  return name === record.name ? labelled : (await renameVolume(cluster, `id:${id}`, name)).record;
 }
 
 /** Without its labels, no schedule, group, Ganeti instance or claim takes the volume for its successor. */

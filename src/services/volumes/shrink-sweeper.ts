@@ -3,7 +3,7 @@
  * because no client may ever attach to it.
  */
 
-import { forEachBounded, pause, supports, type VolumeId } from '../../base/index.ts';
+import { forEachBounded, pause, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { RegistryChange, VolumeRecord } from '../../registry/index.ts';
@@ -53,7 +53,7 @@ export class ShrinkSweeper implements LeaderWorker {
 
   private observe({ id, owner, zeroFromBytes }: VolumeRecord): void {
     const { registry } = this.cluster;
-    if (zeroFromBytes === null || !supports(registry.level, 'clientNodes')) this.unused.delete(id);
+    if (zeroFromBytes === null) this.unused.delete(id);
     else if (owner === null) return;
     else if (registry.clientNodesOf(id).length > 0) this.unused.delete(id);
     else this.unused.add(id);

@@ -1,7 +1,7 @@
 /** The NBD URIs of a volume, and the disk definitions that contain them. */
 import type { Output } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, refuseReplaced, requireFeature, supports } from '../../base/index.ts';
+import { ArchipelagoError, refuseReplaced } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
@@ -19,7 +19,6 @@ export async function volumeUri(
   const { name, query } = request;
   const record = await cluster.find(name);
   const { nbdSocket, nbdAlias, nbdAddress, nbdTls } = await cluster.atNode(query.node ?? cluster.node, 'status', {});
-  const { level } = cluster.registry;
   const exportName = chooseExport(cluster, clusterId, record, request);
   const reconnectSeconds = Math.ceil(ioTimeoutMs / 1000);
   const readOnly = record.kind === 'snapshot' || record.replaced !== undefined;
@@ -33,11 +32,8 @@ export async function volumeUri(
     }),
     reconnectSeconds,
     id: String(record.id),
-    // A node that returns to version 0.5.0 would refuse a device that names its cluster.
-    ...(supports(level, 'clusterDevices') && { clusterId }),
-    ...(supports(level, 'guestExports') && {
-      guestExport: query.bound ? exportName : guestExportName(record.id, clusterId),
-    }),
+    clusterId,
+    guestExport: query.bound ? exportName : guestExportName(record.id, clusterId),
     // Ganeti's provider looks for the fields above only in the text before the labels.
     labels: { ...record.labels },
     readOnly,
@@ -46,20 +42,13 @@ export async function volumeUri(
 }
 
 function chooseExport(cluster: ClusterAccess, clusterId: string, record: VolumeRecord, { name, query }: UriRequest) {
-  const { level } = cluster.registry;
   // These exports have the id, by which a replaced volume is not served.
   if (query.guest || query.bound || query.pinned) refuseReplaced(record);
   if (query.guest || query.bound) {
-    requireFeature(level, 'guestExports', 'a guest export');
     const opening = query.bound ? lastingOpening(record, query.node ?? cluster.node) : null;
     return guestExportName(record.id, clusterId, opening);
   }
-  if (query.pinned) {
-    requireFeature(level, 'clusterDevices', 'a pinned URI');
-    return pinnedExportName(record.id, clusterId);
-  }
-  // Below level 3, a node may not accept an id as the export name.
-  return supports(level, 'volumeIds') ? name : record.name;
+  return query.pinned ? pinnedExportName(record.id, clusterId) : name;
 }
 
 /** Refuses an open that ends with a restart of the node, because the guest would then lose its disk. */

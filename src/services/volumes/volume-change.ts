@@ -1,5 +1,5 @@
 /** One attempt to change a volume, bound to the state that this node saw when it looked the volume up (ADR 36). */
-import { ArchipelagoError, supports } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeMethods } from '../../cluster/protocol.ts';
 import type { Basis, BoundType, Command, CommandValues, NodeRecord, VolumeRecord } from '../../registry/index.ts';
@@ -36,7 +36,7 @@ export class VolumeChange {
 
   async propose<Type extends BoundType>(command: Command & { type: Type }): Promise<CommandValues[Type]> {
     refuseAbandoned(this.signal);
-    return this.cluster.propose<Type>({ ...command, ...this.basisField });
+    return this.cluster.propose<Type>({ ...command, basis: this.basis });
   }
 
   /** Sends the change to `node`: by default the owner, or this node if the volume has none. */
@@ -51,7 +51,7 @@ export class VolumeChange {
     // The owner would refuse it too, but it may have lost the volume because it is unresponsive.
     if (this.hasOwnershipChanged) throw lateRequestError(record, epoch);
     const livenessEpoch = this.bindTo(node)?.livenessEpoch;
-    const request = { ...parameters, id: record.id, epoch, livenessEpoch, ...this.basisField };
+    const request = { ...parameters, id: record.id, epoch, livenessEpoch, basis: this.basis };
     return cluster.atNode(node, method, request as never, undefined, this.signal).catch((error: unknown) => {
       // The request was withdrawn from the queue of the link.
       if (error === this.signal?.reason) refuseAbandoned(this.signal);
@@ -68,12 +68,7 @@ export class VolumeChange {
 
   /** True if other commands may have changed the volume's content while this attempt was stalled. */
   get wasOvertaken(): boolean {
-    const { registry } = this.cluster;
-    const { id, epoch, disconnected } = this.record;
-    if (!this.hasStalled) return false;
-    if (supports(registry.level, 'basis')) return registry.revisionsOf(id).content !== this.revisions.content;
-    const current = registry.recordById(id);
-    return current?.epoch !== epoch || current.disconnected?.count !== disconnected?.count;
+    return this.hasStalled && this.cluster.registry.revisionsOf(this.record.id).content !== this.revisions.content;
   }
 
   private get hasOwnershipChanged(): boolean {
@@ -88,13 +83,12 @@ export class VolumeChange {
     });
   }
 
-  private get basisField(): Pick<Binding, 'basis'> {
-    if (!supports(this.cluster.registry.level, 'basis')) return {};
+  private get basis(): Basis {
     // The control process of an expired node still serves commands.
     const nodes = [...this.nodes.values()].flatMap(({ name, livenessEpoch, alive }) =>
       alive ? { node: name, livenessEpoch } : [],
     );
-    return { basis: { revisions: this.revisions, nodes } };
+    return { revisions: this.revisions, nodes };
   }
 
   private bindTo(name: string): NodeRecord | null {

@@ -122,7 +122,6 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'node-maintenance': DRAINED,
   'node-drained': DRAINED,
   'check-failed': { check: 'node', severity: 'unchecked', reason: 'The quorum or the response of a node is missing.' },
-  'check-unsupported': { check: 'versions', reason: 'A fault in these goes unnoticed.' },
 };
 
 /** The gaps in `check-failed` that do not belong to the check `node`. The status of GC needs a quorum. */

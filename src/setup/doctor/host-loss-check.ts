@@ -11,7 +11,7 @@ const LOOPBACK = /^(127\.[\d.]+|::1|localhost)$/;
 /** Nodes share a host if they have the same IP addresses or DNS names, or are both among the `local` nodes. */
 export function checkHostLoss(
   nodes: readonly Pick<NodeView, 'name' | 'role'>[],
-  members: DiagnosticsView['members'],
+  members: DiagnosticsView['members'] | undefined,
   local: readonly string[],
   remedies: Pick<Remedies, 'command'>,
 ): Finding[] {

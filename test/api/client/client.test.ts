@@ -1,4 +1,4 @@
-/** The requests of the typed client, and its handling of nodes of an older version. */
+/** The requests of the typed client. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -32,7 +32,7 @@ it('returns metrics as text, and rejects with the error of a failed scrape', asy
   await expect((await connect(404, NOT_FOUND)).client.metrics()).rejects.toMatchObject({ code: 'not-found' });
 });
 
-it('encodes parameters, and omits the flags that an older node would reject', async () => {
+it('encodes parameters, and omits the flags that the previous version would reject', async () => {
   const { client, requests } = await connect(200, null);
   await client.request('removeVolume', { name: 'a?b #%', query: { ifExists: false } });
   await client.request('closeVolume', { name: ':name', query: { ifOpen: true, node: undefined } });
@@ -47,13 +47,4 @@ it('encodes parameters, and omits the flags that an older node would reject', as
 it('accepts a response that lacks newer fields', async () => {
   const { client } = await connect(200, { leader: 'n1' });
   expect(await client.request('clusterStatus')).toEqual({ leader: 'n1' });
-});
-
-it('reports not-found as an older node only where the contract declares that', async () => {
-  const { client } = await connect(404, NOT_FOUND);
-  await expect(client.request('rotateSecret')).rejects.toMatchObject({
-    code: 'conflict',
-    hint: expect.stringContaining('upgrade all nodes'),
-  });
-  await expect(client.request('listAccounts')).rejects.toMatchObject({ code: 'not-found' });
 });

@@ -60,7 +60,8 @@ it("never gives a remote caller the socket of another cluster's node", async () 
   const uri = `nbd+unix:///disk?socket=${socket}`;
   const choose = (clusterId: string, fields = {}) => {
     const remote = { request: async () => ({ clusterId }) } as unknown as AdminClient;
-    return remoteUri(remote, { uri, reconnectSeconds: 1, id: '1', labels: {}, ...fields }, systemClock);
+    const view = { uri, reconnectSeconds: 1, id: '1', labels: {}, clusterId, guestExport: '', readOnly: false };
+    return remoteUri(remote, { ...view, ...fields }, systemClock);
   };
   expect([await choose('other'), stderr.mock.calls.join()]).toEqual([uri, expect.stringContaining("node's host")]);
   writeFileSync(socket, '');

@@ -74,7 +74,7 @@ function worker(change: Partial<WorkerStatus>) {
 function scrub(change: object) {
   const counts = { run: 1, objects: 1, snapshots: 0, unhashedSnapshots: 0, bytes: 1, damagedCount: 0 };
   const running = { ...counts, startedAt: day(0), ok: true, damaged: [], periodic: true, error: null, ...change };
-  return { scrub: { running, last: null } };
+  return { scrub: { ...HEALTHY.scrub, running } };
 }
 
 const assess = (change: Partial<HealthFacts>) => assessHealth({ ...HEALTHY, ...change });
@@ -88,11 +88,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     '1 of 3 voters',
     view({ quorum: false, objectIndex: { state: 'no-owner', node: 'n1' } }, [{ lease: false }, DOWN, DOWN]),
   ],
-  ['critical no-leader, warning check-failed', 'Client I/O is blocked', view({ quorum: false, level: 3 })],
+  ['critical no-leader, warning check-failed', 'none can fail over', view({ quorum: false })],
   ['critical no-leader, warning check-failed', 'does not respond', { isLagging: true }],
   ['critical store-unresponsive', 'on node n2', probes({}, { store: { ...PROBES.store, state: 'unresponsive' } })],
   [
-    'critical store-unresponsive, note check-unsupported',
+    'critical store-unresponsive, warning check-failed',
     'unresponsive.',
     view({ store: { ...HEALTHY.cluster.store, silent: true } }, [{ version: '0.4.0' }]),
   ],
@@ -138,7 +138,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['warning link-down', 'other: n2 to n3 (control). Commands', probes({}, cut(['n3']), cut(['n2']))],
   ['critical link-down', 'n1 to n2 (data)', probes({}, cut([], ['n1']))],
   [
-    'warning link-down, warning versions-mixed, note check-unsupported',
+    'warning link-down, warning versions-mixed, warning check-failed',
     'n1 to n2',
     nodes({ probes: { ...PROBES, ...cut(['n2']) } }, { version: '0.4.0' }),
   ],
@@ -281,14 +281,14 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['warning worker-stalled', 'seals', worker({ stalled: true })],
   ['warning zone-majority', '2 of 3', nodes({ zone: 'a' }, { zone: 'a' }, { zone: 'b' })],
   [
-    'warning versions-mixed, note check-unsupported',
+    'warning versions-mixed, warning check-failed',
     '0.4.0 on n1; 0.5.0 on n2',
     { ...nodes({ version: '0.4.0' }, {}), leader: { gcIntervalMs: 1 } },
   ],
   ['warning upgrade-unfinished', 'level is 4', view({ level: 4 })],
   ['warning check-failed', 'node n2', nodes({}, { slow: true, lease: false })],
   ['warning check-failed', 'leader workers', { leader: { gcIntervalMs: 1 } }],
-  ['warning check-failed, note check-unsupported', 'checked: scrub.', { scrub: 'failed', schedules: 'unsupported' }],
+  ['warning check-failed', 'checked: scrub.', { scrub: 'failed' }],
 ];
 
 it.each(FAULTS)('reports %s: %s', (expected, text, facts) => {

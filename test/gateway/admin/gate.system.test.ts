@@ -11,6 +11,7 @@ import { COMMAND_LIMITS } from '../../../src/gateway/admin/command-queue.ts';
 import { RequestSlots } from '../../../src/gateway/admin/request-slots.ts';
 import { generateToken } from '../../../src/gateway/admin/token-format.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { adminGate } from '../../../src/services/tokens/gate.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
 import { longOnly } from '../../support/long-only.ts';
@@ -23,7 +24,7 @@ async function startNode(unapplied: Uint8Array[] = []) {
   const clock = new ManualClock();
   const { log, lines } = memoryLog();
   const harness = new RegistryHarness();
-  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const raft = { lagging: [] as (() => unknown)[], leader: 'n2' as string | null, hasQuorum: true, barriers: 0 };
   const audit = new AuditLog({ node: 'n1', clock, log });
   const gate = adminGate({

@@ -156,8 +156,9 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
       return volume;
     },
     async volumeUri({ name, query: { node = null } }) {
-      const { id, labels } = find(name);
-      return { uri: state.uriOf(name, node), reconnectSeconds: 300, id, labels };
+      const { id, labels, kind } = find(name);
+      const ids = { id, clusterId: 'c', guestExport: `guest/id:${id}/c` };
+      return { uri: state.uriOf(name, node), reconnectSeconds: 300, ...ids, labels, readOnly: kind === 'snapshot' };
     },
     async migrateVolume({ name, body: { to } }) {
       find(name);
@@ -254,7 +255,8 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
       return { name: nodes[0]!, clusterId: 'c' };
     },
     async diagnostics() {
-      return { configFile: '/srv/n1/node.toml', gc: { suspended: false, pending: false }, nodes: [] };
+      const gc = { suspended: false, pending: false };
+      return { configFile: '/srv/n1/node.toml', urls: { admin: null, gateway: null }, gc, members: [], nodes: [] };
     },
     async clusterStatus() {
       return state.cluster;

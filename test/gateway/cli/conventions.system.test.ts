@@ -48,14 +48,14 @@ const outage = () => Promise.reject(new ArchipelagoError('unavailable', 'no quor
 const usersOfDemo = (...names: string[]) => names.map((user) => ({ account: 'demo', user }));
 
 describe('a repeated option', () => {
-  it('combines labels, also before a limit and on a node that refuses repeated filters', async () => {
+  it('combines labels, also before a limit and if the node refuses that many values', async () => {
     expect(await json('volume list --label env=test --label team=web')).toMatchObject([{ name: 'c' }]);
-    const older = async ({ query }: { query: { label?: string; limit?: number } }) => {
+    const refusing = async ({ query }: { query: { label?: string; limit?: number } }) => {
       if (Array.isArray(query.label)) throw new ArchipelagoError('invalid-argument', 'expected string');
       const views = await admin.request('listVolumes', { query: { label: query.label, limit: query.limit } });
       return views.map((view) => ({ ...view, exclusiveBytes: null }));
     };
-    overrides = { listVolumes: older, volumeUsage: (input) => startJob('usage', null, () => older(input)) };
+    overrides = { listVolumes: refusing, volumeUsage: (input) => startJob('usage', null, () => refusing(input)) };
     for (const command of ['ls', 'du'])
       expect(await json(`volume ${command} --label env=test --label team=web --limit 1`)).toMatchObject([
         { name: 'c' },

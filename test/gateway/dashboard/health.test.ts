@@ -10,6 +10,7 @@ import {
   titleOf,
 } from '../../../src/gateway/dashboard/web/health.ts';
 import * as format from '../../../src/gateway/web/format.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { summarize } from '../../../src/services/volumes/summary.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
 
@@ -89,9 +90,9 @@ describe('the health sentence', () => {
   });
 
   it('is never healthy on old or incomplete data', () => {
-    for (const input of [{ connection: 'cut' }, { isStale: true }, { isLagging: true }, { assessment: null }] as const)
+    for (const input of [{ connection: 'cut' }, { isStale: true }, { isLagging: true }] as const)
       expect(sentenceOf('VVV', input)).toMatch(/^Health unknown/);
-    for (const input of [{ connection: 'connecting' }, { cluster: null }] as const)
+    for (const input of [{ connection: 'connecting' }, { cluster: null }, { assessment: null }] as const)
       expect(sentenceOf('VVV', input)).toMatch(/^Checking/);
     expect(
       sentenceOf('VVV', { isLagging: true, ...assessed('critical', { ...WARNING, severity: 'critical' }) }),
@@ -107,8 +108,8 @@ it('a finding has a title for a code of a later version, and links for any name'
 it('the summary counts volumes and snapshots, and provisions only volumes', async () => {
   const harness = new RegistryHarness();
   expect(await summarize(harness.registry)).toEqual(SUMMARY);
-  harness.do({ type: 'startNode', name: 'a', peerId: 'a', controlAddresses: [], dataAddresses: [], version: '0.4.0' });
-  for (const level of [2, 3, 4]) harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'startNode', name: 'a', peerId: 'a', controlAddresses: [], dataAddresses: [], version: '1.0.0' });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const { id } = harness.do({ ...creation('one'), sizeBytes: GIB });
   harness.do({ ...creation('two'), sizeBytes: 2 * GIB, labels: { [DOUBT_LABEL]: 'stale' } });
   harness.acquire(id, 'a');

@@ -83,7 +83,7 @@ requireTools(['python3'])('the provider', () => {
         action: string,
         fields: { commonUri?: string | null; clusterId?: string; guestExport?: string },
       ) => {
-        lookUp.mockResolvedValue({ uri: uri('/own'), ...fields, ...rest });
+        lookUp.mockResolvedValue({ uri: uri('/own'), ...fields, ...rest } as never);
         return call(directory, action, { EXTP_ACCESS: 'userspace', VOL_OPEN_EXCLUSIVE: 'False' });
       };
       expect((await callWith('attach', { commonUri: uri('/common') })).stdout).toContain('"path":"/common"');
@@ -111,7 +111,10 @@ requireTools(['python3'])('the provider', () => {
         ...(query.node && { commonUri: uri('common') }),
         reconnectSeconds: 1,
         id,
+        clusterId: 'c',
+        guestExport: `guest/id:${id}/c`,
         labels: {},
+        readOnly: false,
       }));
       const open = () => call(directory, 'open', { EXTP_ACCESS: 'userspace', VOL_OPEN_EXCLUSIVE: 'False' });
       symlinkSync('another-cluster', join(home, 'common'));

@@ -1,5 +1,6 @@
 /** The history without routine events. */
 import { expect, it } from 'vitest';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { creation, life, NOON } from '../../registry/harness.ts';
 import { LogCluster, type LogNode } from './log-cluster.ts';
 
@@ -10,7 +11,7 @@ function setUp() {
   const cluster = new LogCluster({ limits: { capacity: 8, pageEvents: 2 } });
   cluster.commit(
     { type: 'startNode', name: 'n1', peerId: 'n1', controlAddresses: [], dataAddresses: [], version: '1.0.0' },
-    { type: 'raiseLevel', level: 4 },
+    { type: 'raiseLevel', level: LATEST_LEVEL },
   );
   let cycle = 0;
   for (const name of NAMES) {
@@ -37,12 +38,4 @@ it('keeps what routine events have displaced, also through a rolling restart', a
   expect(await list(first, true)).toEqual({ gap: false, names: NAMES });
   for (const name of ['b', 'a'])
     expect(await list(cluster.start(name, cluster.entries.length), true)).toEqual({ gap: false, names: NAMES });
-});
-
-it('is filled from a peer of version 0.4.0, which has one history', async () => {
-  const { cluster, first } = setUp();
-  const { recorder } = first.events;
-  const serve = recorder.serve.bind(recorder);
-  recorder.serve = ({ upTo, withLostOwners }) => serve({ upTo, withLostOwners });
-  expect(await list(cluster.start('b', cluster.entries.length), true)).toEqual({ gap: true, names: ['v5'] });
 });

@@ -8,6 +8,7 @@ import type { LeaderWorkers } from '../../../src/cluster/leader-workers.ts';
 import type { GcResult, RemovalsResult } from '../../../src/cluster/protocol.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import type { Command, CommandValues } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import type { GcWorkerOptions } from '../../../src/services/gc/options.ts';
 import { MAX_BASELINE_AGE_MS } from '../../../src/services/gc/scan-baseline.ts';
 import { ScopedGcWorker } from '../../../src/services/gc/scoped-worker.ts';
@@ -28,10 +29,13 @@ class ScheduledNode {
   stops = 0;
   availableBytes = 1000;
   checkpoints: () => Promise<unknown> = async () => undefined;
+  /** The ids of volumes that were stored without a GC scope. Their removal needs a full scan. */
+  readonly unscoped = ['old1', 'old2'].map((name) => this.story.create(name).id);
   private alive = true;
 
   constructor(intervalMs = INTERVAL_MS) {
     this.story.startNode('a');
+    this.story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
     const options: GcWorkerOptions = {
       node: 'a',
       config: { gc: { intervalMs, maxOperationsPerSecond: 1000, memoryBytes: 1 << 20 } },
@@ -80,8 +84,7 @@ class ScheduledNode {
     await this.pass(0);
   }
 
-  remove(): void {
-    const { id: volume } = this.story.create(`v${this.clock.nowMs()}`);
+  remove(volume = this.story.create(`v${this.clock.nowMs()}`).id): void {
     this.story.do({ type: 'remove', id: volume, epoch: epoch(0) });
   }
 
@@ -90,7 +93,7 @@ class ScheduledNode {
   }
 }
 
-it('a leader runs GC periodically, and soon after a removal', async () => {
+it('a leader runs GC periodically, and soon after the removal of a volume without a scope', async () => {
   const node = new ScheduledNode();
   expect(await node.pass(3 * INTERVAL_MS)).toBe(0);
   node.workers.leaderChanged(true);
@@ -103,10 +106,10 @@ it('a leader runs GC periodically, and soon after a removal', async () => {
     totals: { cycles: 1, freedBytes: 3584 },
   });
   expect(node.gc.seen).toBe(14);
-  node.remove();
+  node.remove(node.unscoped[0]);
   expect(await node.pass(4000)).toBe(2);
   // A removal during a cycle is left for the next cycle.
-  node.remove();
+  node.remove(node.unscoped[1]);
   expect(await node.pass(INTERVAL_MS)).toBe(2);
   await node.end(0);
   expect(await node.pass(4000)).toBe(3);
@@ -119,6 +122,7 @@ it('with an interval of 0, GC runs only on request, and then immediately', async
   const node = new ScheduledNode(0);
   node.workers.leaderChanged(true);
   node.remove();
+  node.remove(node.unscoped[0]);
   expect(await node.pass(10 * INTERVAL_MS)).toBe(0);
   node.story.do({ type: 'requestCollection' });
   node.gc.collectNow();
@@ -179,12 +183,8 @@ it('a cycle waits for the checkpoints of the owners, and also runs if they fail'
   expect(await node.pass(0)).toBe(1);
 });
 
-it.each([
-  [3, 'conflict'],
-  [4, 'cancelled'],
-])('at level %d, a cancelled job stops its cycle, which is recorded as %s and not retried', async (level, code) => {
+it('a cancelled job stops its cycle, which is recorded as cancelled and not retried', async () => {
   const node = new ScheduledNode();
-  while (node.story.registry.level < level) node.story.do({ type: 'raiseLevel', level: node.story.registry.level + 1 });
   node.workers.leaderChanged(true);
   await node.pass(INTERVAL_MS);
   await node.pass(250);
@@ -194,7 +194,7 @@ it.each([
   expect(node.stops).toBe(1);
   await node.end(3, { code: 'unavailable', message: 'stopped', hint: null });
   expect((await cancelled).state).toBe('cancelled');
-  const error = { code, message: expect.stringContaining('cancelled by anna') };
+  const error = { code: 'cancelled', message: expect.stringContaining('cancelled by anna') };
   expect(node.record).toMatchObject({ running: null, last: { freedObjects: 3, error } });
   expect([await node.pass(INTERVAL_MS - 1), await node.pass(1)]).toEqual([1, 2]);
   const late = node.jobs.cancel(node.jobs.list(1)[0]!.id, 'anna');
@@ -202,15 +202,14 @@ it.each([
   expect([(await late).state, node.record.last?.error]).toEqual(['done', null]);
 });
 
-function leaderAtLevel4(intervalMs = INTERVAL_MS): ScheduledNode {
+function newLeader(intervalMs = INTERVAL_MS): ScheduledNode {
   const node = new ScheduledNode(intervalMs);
-  for (const level of [2, 3, 4]) node.story.do({ type: 'raiseLevel', level });
   node.workers.leaderChanged(true);
   return node;
 }
 
-it('at level 4 a removal starts a scoped cycle, which neither delays a full scan nor waits for one', async () => {
-  const node = leaderAtLevel4();
+it('a removal starts a scoped cycle, which neither delays a full scan nor waits for one', async () => {
+  const node = newLeader();
   node.remove();
   await node.pass(4000);
   await node.end(2);
@@ -225,7 +224,7 @@ it('at level 4 a removal starts a scoped cycle, which neither delays a full scan
 });
 
 it('a removal passes to a full scan if its scoped cycle keeps ending the process', async () => {
-  const node = leaderAtLevel4();
+  const node = newLeader();
   node.remove();
   for (const _ of [1, 2, 3]) {
     await node.pass(4000);
@@ -237,7 +236,7 @@ it('a removal passes to a full scan if its scoped cycle keeps ending the process
 });
 
 it('a removal outlives a leader, and passes to a full scan if its scoped cycle fails', async () => {
-  const node = leaderAtLevel4();
+  const node = newLeader();
   node.remove();
   await node.pass(4000);
   node.workers.leaderChanged(false);
@@ -253,7 +252,7 @@ it.each([
   [10 * INTERVAL_MS, ['collectRemovals', 'collect']],
   [0, []],
 ])('with an interval of %d, a removal and low space start %j', async (intervalMs, methods) => {
-  const node = leaderAtLevel4(intervalMs);
+  const node = newLeader(intervalMs);
   node.remove();
   for (const _ of [1, 2]) await node.pass(30_000);
   expect(node.methods).not.toContain('collect');
@@ -282,17 +281,15 @@ describe('a periodic scan', () => {
   };
   const UNKNOWNS: typeof CHANGES = {
     'a node does not respond': respondWith(() => Promise.reject(new ArchipelagoError('timeout', 'no response'))),
-    'a node responds like version 0.4.0': respondWith(async () => null),
     'a node is down': ({ story }) =>
       story.do({ type: 'expireNode', node: 'b', livenessEpoch: story.registry.node('b')!.livenessEpoch, term: 1 }),
     'the store is low on space': (node) => Object.assign(node, { availableBytes: 10 }),
   };
 
   /** Returns a leader in its first scan. */
-  async function startScan(prepare?: (node: ScheduledNode) => unknown, level = 5): Promise<ScheduledNode> {
+  async function startScan(prepare?: (node: ScheduledNode) => unknown): Promise<ScheduledNode> {
     const node = new ScheduledNode();
     node.story.startNode('b');
-    node.story.do({ type: 'raiseLevel', level });
     node.checkpoints = async () => ({ garbageEvents: 7 });
     node.workers.leaderChanged(true);
     await prepare?.(node);
@@ -332,12 +329,9 @@ describe('a periodic scan', () => {
     expect(await node.pass(INTERVAL_MS)).toBe(2);
   });
 
-  it.each([
-    ['below level 5', 4, null],
-    ['after a failed scan', 5, FAILURE],
-  ])('runs %s', async (_, level, error) => {
-    const node = await startScan(undefined, level);
-    await node.end(0, error);
+  it('runs after a failed scan', async () => {
+    const node = await startScan();
+    await node.end(0, FAILURE);
     expect(await node.pass(INTERVAL_MS)).toBe(2);
   });
 

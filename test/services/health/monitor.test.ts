@@ -4,7 +4,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { HealthView } from '../../../src/api/admin.ts';
 import { ArchipelagoError, DOUBT_LABEL, nextTurn, pause } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
-import { Registry } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
 import { healthHandlers } from '../../../src/services/health/handlers.ts';
 import { HealthMonitor } from '../../../src/services/health/monitor.ts';
 import { healthMetrics } from '../../../src/services/metrics/health.ts';
@@ -13,9 +13,9 @@ import { NOON, RegistryHarness } from '../../registry/harness.ts';
 const codesOf = ({ findings }: HealthView) => findings.map(({ code }) => code);
 
 /** A node with a real registry. `world` is what the other nodes and Raft do. */
-function member(node = 'n2', level = 5) {
+function member(node = 'n2') {
   const [clock, harness] = [new ManualClock(), new RegistryHarness()];
-  harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const calls: string[] = [];
   const world = { view: clusterOf(), hangs: false, skewMs: 0, catchUp: (): unknown => undefined };
   const respond = async (call: string, timeoutMs = Infinity) => {
@@ -223,10 +223,9 @@ describe('a mute', () => {
     expect([harness.registry.mutes(), harness.reload().mutes()]).toEqual([[], []]);
   });
 
-  it('needs a known code, a current finding and feature level 5', async () => {
+  it('needs a known code and a current finding', async () => {
     await expect(member().mute('constructor')).rejects.toMatchObject({ code: 'invalid-argument' });
     await expect(member().unmuteFinding({ code: 'nodedown' })).rejects.toMatchObject({ code: 'invalid-argument' });
     await expect(member().mute('node-down')).rejects.toThrow("no finding 'node-down'");
-    await expect(member('n2', 4).mute('node-down')).rejects.toThrow('needs feature level 5');
   });
 });

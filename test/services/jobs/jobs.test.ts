@@ -104,15 +104,11 @@ describe('the job table', () => {
 
 it('any node serves the jobs of another one by role, and names the nodes that it cannot ask', async () => {
   const [n1, n2] = [newNode('n1'), newNode('rack-0123abcd-2')];
-  const failing = (code: 'unavailable' | 'invalid-argument') => {
-    const fail = () => Promise.reject(new ArchipelagoError(code, 'no'));
-    return { jobs: fail, job: fail };
-  };
+  const fail = () => Promise.reject(new ArchipelagoError('unavailable', 'no'));
   const nodes = {
     n1: jobMethods(n1.table),
     'rack-0123abcd-2': jobMethods(n2.table),
-    down: failing('unavailable'),
-    old: failing('invalid-argument'),
+    down: { jobs: fail, job: fail },
   };
   const cluster = fakeClusterAccess({
     clock: n1.clock,
@@ -131,14 +127,14 @@ it('any node serves the jobs of another one by role, and names the nodes that it
   const [done, drain] = [n1.add(async () => 'secret'), n2.add(untilAborted, 'drain', 'admin')];
   await settle();
   const jobs = [{ id: drain }, { id: done, result: null }];
-  expect(await listJobs({ query: { limit: 10 } })).toMatchObject({ jobs, missing: ['down', 'old'] });
+  expect(await listJobs({ query: { limit: 10 } })).toMatchObject({ jobs, missing: ['down'] });
   expect([(await info(done, 'reader')).result, (await info(done, 'operator')).result]).toEqual([null, 'secret']);
   await expect(cancelJob({ id: drain }, as('operator'))).rejects.toMatchObject({ code: 'forbidden' });
   expect((await info(drain, 'reader')).state).toBe('running');
   expect((await cancelJob({ id: drain }, as('admin'))).state).toBe('cancelled');
-  const ids = ['down-0123abcd-1', 'old-0123abcd-1', 'gone-0123abcd-1', 'n1-0123abcd-9', '__proto__'];
+  const ids = ['down-0123abcd-1', 'gone-0123abcd-1', 'n1-0123abcd-9', '__proto__'];
   const codes = await Promise.all(ids.map((id) => info(id, 'admin').catch(({ code }) => code)));
-  expect(codes).toEqual(['unavailable', 'not-found', 'not-found', 'not-found', 'not-found']);
+  expect(codes).toEqual(['unavailable', 'not-found', 'not-found', 'not-found']);
 });
 
 describe('a task', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { FEATURES } from '../../../src/base/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { volumeMetrics } from '../../../src/services/metrics/volumes.ts';
 import type { VolumeIo } from '../../../src/volume/index.ts';
 import { IoBudget } from '../../../src/volume/limits/io-budget.ts';
@@ -11,7 +11,7 @@ import { RegistryHarness } from '../../registry/harness.ts';
 it('counts each delayed request once, and gives an unlimited volume no series', () => {
   const clock = new ManualClock();
   const harness = new RegistryHarness();
-  harness.do({ type: 'raiseLevel', level: FEATURES.ioLimits });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const { id } = harness.create('limited');
   const limits = { iops: 10, bandwidth: 0, burstSeconds: 0 };
   harness.do({ type: 'limit', id, ...limits });

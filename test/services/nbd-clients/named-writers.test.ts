@@ -14,7 +14,7 @@ const LOST = { isVoluntary: false, hasWritten: true };
 const peer = (pid: number) => ({ isLocal: true, pid });
 
 async function withGuest() {
-  const { commit, registry, livenessOf, api } = await newSlowCluster(6);
+  const { commit, registry, livenessOf, api } = await newSlowCluster();
   const running = new Set([GUEST, TOOL]);
   const directory = temporaryDirectory();
   const hostDirectory = temporaryDirectory();
@@ -26,7 +26,6 @@ async function withGuest() {
       node: 'n3',
       bootId: 'boot',
       recordOf: (id) => (registry.byName('disk')?.id === id ? registry.byId(id) : null),
-      level: () => registry.level,
       livenessEpoch: () => livenessOf('n3').livenessEpoch,
       propose: async (command) => commit(command),
       pids: new WriterPidFiles({ ...host, log: silentLog }),

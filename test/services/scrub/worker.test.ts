@@ -9,7 +9,7 @@ import type { NodeConfig } from '../../../src/daemon/config.ts';
 import type { RunJob } from '../../../src/daemon/job/run.ts';
 import { JobTable } from '../../../src/gateway/admin/job-table.ts';
 import { SCRUB_START, type ScrubProgress } from '../../../src/registry/health/scrub.ts';
-import type { Command } from '../../../src/registry/index.ts';
+import { type Command, LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { scrubMetrics } from '../../../src/services/scrub/metrics.ts';
 import { ScrubWorker } from '../../../src/services/scrub/worker.ts';
 import { RegistryHarness } from '../../registry/harness.ts';
@@ -28,7 +28,7 @@ interface FakeProcess extends PromiseWithResolvers<ScrubProgress['findings']> {
   readonly report: (progress: ScrubProgress) => void;
 }
 
-function leader({ intervalMs = HOUR_MS, level = 4 } = {}) {
+function leader({ intervalMs = HOUR_MS, level = LATEST_LEVEL as number } = {}) {
   const [clock, harness, processes] = [new ManualClock(), new RegistryHarness(), [] as FakeProcess[]];
   const { registry } = harness;
   const now = () => new Date(clock.wallMs()).toISOString();
@@ -96,13 +96,13 @@ it('starts one interval after the first object request, and after each end or ca
   expect(damaged, 'the last result stays').toMatchObject({ values: [{ value: 2 }] });
 });
 
-it.each([{ intervalMs: 0 }, { level: 3 }])('does not start by itself with %o', async (options) => {
-  const node = leader(options);
+it('does not start by itself without an interval', async () => {
+  const node = leader({ intervalMs: 0 });
   node.createIndex();
   expect(await node.pass(2 * HOUR_MS)).toBe(0);
 });
 
-it.each([5, 6])('records volume ids only from level 6 (level %d)', async (level) => {
+it.each([5, 6])('records volume ids unless the run was stored without them (begun at level %d)', async (level) => {
   const node = leader({ level });
   node.request();
   await node.pass(0);

@@ -5,7 +5,7 @@ import { DISK, newSlowCluster } from '../slow-cluster.ts';
 const client = 'host7';
 
 async function setUp() {
-  const cluster = await newSlowCluster(5);
+  const cluster = await newSlowCluster();
   const { api, registry } = cluster;
   const grant = (fields = {}) => api('grantAccess', { name: 'disk', body: { client, ...fields } });
   await grant();

@@ -188,8 +188,6 @@ it('refuses a list that could not work', async () => {
   ];
   for (const fields of invalid) await expect(operator(fields)).rejects.toMatchObject({ code: 'invalid-argument' });
   await expect(operator({ buckets: ['/future/images'] })).rejects.toMatchObject({ code: 'not-found' });
-  await start(6);
-  await expect(operator()).rejects.toMatchObject({ message: expect.stringContaining('needs feature level 7') });
 });
 
 describe('publishing', () => {
@@ -305,7 +303,7 @@ describe('publishing', () => {
       await publish(cluster.admin.request, 'leak');
     });
 
-    it('needs an admin in a clone from level 6', async () => {
+    it('needs an admin in a clone that was stored at level 6', async () => {
       await start(6);
       await cloneBackupSnapshot();
       await cluster.snapshot('copy', 'leak');

@@ -9,14 +9,15 @@ import { ACCOUNT_LABEL, ArchipelagoError, DOUBT_LABEL } from '../../../src/base/
 import { parseInput, ROUTES } from '../../../src/gateway/admin/routes.ts';
 import { hashToken } from '../../../src/gateway/admin/token-format.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { settle } from '../../objects/support.ts';
 import { id, MIB, ownedDisk } from '../../registry/harness.ts';
 import { tokenNamed } from '../../registry/tokens.ts';
 
 /** The registry has the volume 1, `disk`, and its snapshot 2. */
-function newCluster(level = 4) {
+function newCluster() {
   const harness = ownedDisk();
-  harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   harness.release(id(1));
   const { registry } = harness;
   const clock = new ManualClock();
@@ -89,15 +90,6 @@ describe('tokens', () => {
     expect(harness.reload().tokens()).toEqual(harness.registry.tokens());
   });
 
-  it('need feature level 4', async () => {
-    const { admin } = newCluster(3);
-    await expect(admin('createToken', ANNA)).rejects.toMatchObject({
-      code: 'conflict',
-      hint: expect.stringContaining('upgrade --finish'),
-    });
-    expect(await admin('listTokens')).toEqual([]);
-  });
-
   it.each(['times out', 'loses its client'])('are withdrawn if the request %s, and a retry succeeds', async (how) => {
     const { admin, as, registry, clock, state } = newCluster();
     const commit = Promise.withResolvers<void>();
@@ -131,11 +123,10 @@ it('merges the audit logs by time, limits each kind, and names the nodes that ar
     ['n1', [entry('change', '1'), entry('refusal', '6'), entry('refusal', '4')]],
     ['n3', [entry('change', '2'), entry('refusal', '5')]],
   ]);
-  const [current, older] = [newCluster(), newCluster(3)];
-  current.state.entries = older.state.entries = logs;
+  const current = newCluster();
+  current.state.entries = logs;
   const { entries, ...rest } = await current.admin('listAudit', { query: { limit: '2' } });
   expect([entries.map(({ time }) => time).join(''), rest]).toEqual(['6521', { missing: ['n2'], suppressed: 2 }]);
-  expect(await older.admin('listAudit')).toMatchObject({ missing: ['n2', 'n3'] });
 });
 
 describe('an operator', () => {

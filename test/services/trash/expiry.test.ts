@@ -5,6 +5,7 @@ import { Host } from '../../../chaos/sim/host.ts';
 import { Time } from '../../../chaos/sim/model/cluster/time.ts';
 import { startWorkers } from '../../../chaos/sim/workers.ts';
 import { ArchipelagoError, silentLog } from '../../../src/base/index.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { PURGED_AT_ONCE, TrashExpiry } from '../../../src/services/trash/expiry.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
@@ -14,7 +15,7 @@ function setUp() {
   const harness = new RegistryHarness();
   const { registry } = harness;
   harness.startNode('a');
-  harness.do({ type: 'raiseLevel', level: 4 });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const time = new Time();
   const host = new Host('a', time.scheduler, 1, () => undefined).clock;
   const offsets = { wallMs: Date.parse(NOON), nowMs: 0 };

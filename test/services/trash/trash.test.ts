@@ -38,12 +38,3 @@ it('a snapshot in the trash is not an object, under any of its names', async () 
   await time.until(request('restoreFromTrash', { name: 'monday' }));
   expect((await get('/monday')).body).toHaveLength(512);
 });
-
-it('below feature level 4, the trash stays off and protection is refused', async () => {
-  const { admin } = await newAccountCluster(3);
-  const setRetention = (retentionMs: number) => admin.request('setTrashRetention', { body: { retentionMs } });
-  await admin.request('createVolume', { body: { name: 'disk', size: 512 } });
-  await expect(setRetention(1000)).rejects.toThrow('needs feature level 4');
-  await expect(admin.request('protectVolume', { name: 'disk' })).rejects.toThrow('needs feature level 4');
-  expect(await setRetention(0)).toEqual({ retentionMs: 0, entries: 0, allocatedBytes: 0 });
-});

@@ -13,7 +13,7 @@ import {
 } from '../../../src/base/index.ts';
 import { visitInSlices } from '../../../src/cluster/slices.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
-import { latestStartOf, type VolumeRecord } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL, latestStartOf, type VolumeRecord } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { volumeListHandlers } from '../../../src/services/volume-lists/handlers.ts';
 import type { VolumeStats } from '../../../src/volume/index.ts';
@@ -30,9 +30,9 @@ function newCluster() {
   const { registry } = harness;
   for (const name of ['a', 'b']) {
     const addresses = { peerId: `peer${name}`, controlAddresses: [], dataAddresses: [] };
-    harness.do({ type: 'startNode', name, ...addresses, version: versionOf(5) });
+    harness.do({ type: 'startNode', name, ...addresses, version: versionOf(LATEST_LEVEL) });
   }
-  for (const level of [2, 3, 4, 5]) harness.do({ type: 'raiseLevel', level });
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const live = { hours: 0, stats: [] as VolumeStats[], rates: [] as object[] };
   const clock: Clock = Object.create(systemClock, { wallMs: { value: () => Date.parse(at(live.hours)) } });
   const access = fakeClusterAccess({

@@ -3,27 +3,27 @@ import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
-import { doubtLabel, doubtOf, LOG_IS_MISSING } from '../../../src/registry/index.ts';
+import { doubtLabel, doubtOf, LATEST_LEVEL, LOG_IS_MISSING } from '../../../src/registry/index.ts';
 import { acceptVolume } from '../../../src/services/volumes/accepting.ts';
 import { MIB, RegistryHarness } from '../../registry/harness.ts';
 import { newAccountCluster } from '../accounts/account-cluster.ts';
 
 const NEW_LOG = { segment: 0, length: 8 };
 
-function doubtful(level: number, reason: string) {
+function doubtful(reason: string) {
   const story = new RegistryHarness();
-  story.do({ type: 'raiseLevel', level });
+  story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   story.startNode('a');
   const { id } = story.create('disk', { labels: doubtLabel(reason) });
   const { epoch } = story.acquire(id, 'a').record;
-  if (level >= 4) story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
+  story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
   /** Like a real owner: each attempt uses an epoch, and a log without a record gets one. */
   const open = async () => {
     story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
     const { record } = story.acquire(id, 'a');
     if (reason === LOG_IS_MISSING && (doubtOf(record) !== null || record.logEnd))
       throw new ArchipelagoError('corrupt', 'the log is missing');
-    if (level >= 4 && !record.logEnd) story.do({ type: 'noteLog', id, epoch: record.epoch, end: NEW_LOG });
+    if (!record.logEnd) story.do({ type: 'noteLog', id, epoch: record.epoch, end: NEW_LOG });
     return null;
   };
   const access = fakeClusterAccess({
@@ -40,24 +40,24 @@ function doubtful(level: number, reason: string) {
 it.each([false, true])(
   'clears the mark, and keeps the record of a log that opens (loss accepted: %s)',
   async (acceptsLoss) => {
-    const { accept } = doubtful(4, 'it may have grown');
+    const { accept } = doubtful('it may have grown');
     expect(await accept(acceptsLoss)).toMatchObject({ labels: {}, logEnd: { segment: 1 } });
   },
 );
 
-it.each([3, 4])('discards a missing log only if the loss is accepted, at level %i', async (level) => {
-  const { accept, record } = doubtful(level, LOG_IS_MISSING);
+it('discards a missing log only if the loss is accepted', async () => {
+  const { accept, record } = doubtful(LOG_IS_MISSING);
   await expect(accept(false)).rejects.toMatchObject({
     code: 'corrupt',
     hint: expect.stringContaining('--i-accept-loss'),
   });
   expect(doubtOf(record())).toBe(LOG_IS_MISSING);
   await accept(true);
-  expect([doubtOf(record()), record().logEnd]).toEqual([null, level >= 4 ? NEW_LOG : undefined]);
+  expect([doubtOf(record()), record().logEnd]).toEqual([null, NEW_LOG]);
 });
 
 it('shortens a reason to a valid label', () => {
-  expect(doubtOf(doubtful(3, `line\n${'ä'.repeat(200)}`).record())).toBe(`line ${'ä'.repeat(123)}...`);
+  expect(doubtOf(doubtful(`line\n${'ä'.repeat(200)}`).record())).toBe(`line ${'ä'.repeat(123)}...`);
 });
 
 it('refuses to clone or revert to a doubtful snapshot until it is accepted', async () => {

@@ -5,7 +5,7 @@ import { MIB } from '../../registry/harness.ts';
 import { newSlowCluster } from '../slow-cluster.ts';
 
 test('the allocation of a volume waits for a new owner to open it, or is marked as outdated', async () => {
-  const { api, attach, moveTo, start, time } = await newSlowCluster(6);
+  const { api, attach, moveTo, start, time } = await newSlowCluster();
   const device = await attach('n1');
   await time.until(write(device, 0, 9));
   const opening = Promise.withResolvers<void>();

@@ -37,11 +37,14 @@ async function respond<Result>(name: string, execute: () => Result): Promise<Res
   return result;
 }
 
-beforeEach(() => setUp(LATEST_LEVEL));
-
-function setUp(lastLevel: number): void {
+beforeEach(() => {
   [harness, clock, hasQuorum, lost] = [ownedDisk(), new TestClock(), true, null];
-  for (let level = 2; level <= lastLevel; level++) harness.do({ type: 'raiseLevel', level });
+  connect();
+});
+
+/** Raises the level of `harness`, and makes it the registry of `cluster`. */
+function connect(): void {
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const { registry } = harness;
   const raft = {
     propose: (bytes: Uint8Array) => respond(decodeCommand(bytes).type, () => registry.apply(bytes, 1000, 1).result),
@@ -125,11 +128,6 @@ it('removes the snapshot of a clone at the start that follows a crash', async ()
   expect(snapshotCount()).toBe(0);
 });
 
-it('refuses to clone a volume below feature level 7', async () => {
-  setUp(6);
-  await expect(cloneDisk()).rejects.toMatchObject({ message: expect.stringContaining('needs feature level 7') });
-});
-
 it('keeps the other imports when one fails', async () => {
   const imports = newImports();
   await imports.begin({ name: 'open', size: 512 });
@@ -172,19 +170,19 @@ it('keeps an export snapshot that was restored from the trash across a restart',
   expect(harness.registry.isTaken('kept')).toBe(true);
 });
 
-it.each([
-  [4, ['renamed']],
-  [5, []],
-])('at level %i, a start keeps the export snapshots that 0.4.0 may have renamed', async (level, kept) => {
-  setUp(level);
+it('a start keeps the export snapshots that 0.4.0 has stored, if they may have been renamed', async () => {
+  harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 4 });
   const names = ['disk@export-0123abcd', 'renamed'];
   for (const name of names) {
     const { id } = harness.snapshot(harness.registry.byName('disk')!.id, name);
     harness.do({ type: 'label', id, labels: { [EXPORT_LABEL]: 'a' } });
   }
+  connect();
+  await beginExport();
   await new ExportSnapshots(cluster).removeLeftovers();
-  expect(names.filter((name) => harness.registry.isTaken(name))).toEqual(kept);
-  for (const name of kept) expect(harness.registry.byName(name)!.labels).toEqual({});
+  expect([...names, 'temporary'].filter((name) => harness.registry.isTaken(name))).toEqual(['renamed']);
+  expect(harness.registry.byName('renamed')!.labels).toEqual({});
 });
 
 it.each(JOBS)(

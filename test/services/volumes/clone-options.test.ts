@@ -16,13 +16,12 @@ const PACKED = gzipSync(DISK);
 let cluster: AccountCluster;
 let anna: RequestHeaders;
 
-async function start(level?: number): Promise<void> {
-  cluster = await newAccountCluster(level);
+beforeEach(async () => {
+  cluster = await newAccountCluster();
   anna = await cluster.addUser('demo:anna');
   await cluster.store(anna, { method: 'PUT', path: 'demo/images' });
   await upload(PACKED);
-}
-beforeEach(() => start());
+});
 
 const upload = (body: Uint8Array) => cluster.store(anna, { method: 'PUT', path: FILE.slice(1), body });
 const clone = (body: Partial<Input<'cloneFile'>['body']>) =>
@@ -104,11 +103,4 @@ it('gives the clone of a snapshot its labels, and the inherited or the named acc
   for (const labels of [tooMany, { [ACCOUNT_LABEL]: 'other' }])
     await expect(cloneSnapshot({ name: 'c', labels })).rejects.toMatchObject({ code: 'invalid-argument' });
   expect(cluster.registry.isTaken('c')).toBe(false);
-});
-
-it('refuses a format and labels below feature level 7, instead of ignoring them', async () => {
-  await start(6);
-  for (const body of [{ format: 'gz' }, { labels: { tier: 'gold' } }] as const)
-    await expect(clone(body)).rejects.toMatchObject({ message: expect.stringContaining('needs feature level 7') });
-  expect((await clone({ account: null })).labels).toEqual({});
 });

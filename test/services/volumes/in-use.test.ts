@@ -1,5 +1,5 @@
 /** A node that does not respond is not taken for a node without clients. */
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { ClientNotes } from '../../../src/services/volumes/client-notes.ts';
@@ -23,86 +23,84 @@ async function note({ registry, clock, commit, livenessOf, time }: SlowCluster, 
   await time.pass(1);
 }
 
-describe.each([3, 4, 5])('at level %i', (level) => {
-  test.each(['timeout', 'unavailable'] as const)(
-    'a snapshot stays while a node with a lease gives `%s`',
-    async (code) => {
-      const { attach, failures, api, lose } = await newSlowCluster(level);
-      await attach('n3', 'base');
-      failures.set('n3', code);
-      await expect(api('removeVolume', { name: 'base' })).rejects.toMatchObject({ code: 'unavailable' });
-      lose('n3');
-      expect(await api('removeVolume', { name: 'base' })).toMatchObject({ name: 'base' });
-    },
-  );
-
-  test('an expired owner prevents a revert and a shrink until all clients are disconnected', async () => {
-    const cluster = await newSlowCluster(level);
-    const { api } = cluster;
-    await cluster.attach('n3');
-    cluster.lose('n3');
-    await expectRefusals(cluster);
-    // Neither a takeover with a clean release, nor the disconnect of another client, has stopped the guest.
-    await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
-    await api('disconnectClients', { name: 'disk', body: { client: '192.0.2.1' } });
-    await expectRefusals(cluster);
-    expect(await api('disconnectClients', { name: 'disk' })).toMatchObject({ unresponsiveNodes: ['n3'] });
-    expect(await cluster.resize(1)).toMatchObject({ size: MIB });
-    expect(await revert(cluster)).toMatchObject({ size: 8 * MIB });
-  });
-
-  test('one disconnect suffices while the lease of a dead owner is still valid', async () => {
-    const cluster = await newSlowCluster(level);
-    await cluster.attach('n3');
-    cluster.cluster.kill('n3');
-    const disconnecting = cluster.start('disconnectClients', { name: 'disk' });
-    await cluster.time.pass(1000);
-    cluster.expire('n3');
-    await cluster.time.until(disconnecting);
-    expect(await cluster.resize(1)).toMatchObject({ size: MIB });
-  });
-
-  test('an expired owner prevents no growth, forced shrink or removal', async () => {
-    const { attach, lose, resize, api, registry } = await newSlowCluster(level);
-    await attach('n3');
+test.each(['timeout', 'unavailable'] as const)(
+  'a snapshot stays while a node with a lease gives `%s`',
+  async (code) => {
+    const { attach, failures, api, lose } = await newSlowCluster();
+    await attach('n3', 'base');
+    failures.set('n3', code);
+    await expect(api('removeVolume', { name: 'base' })).rejects.toMatchObject({ code: 'unavailable' });
     lose('n3');
-    await resize(16);
-    await resize(1, true);
-    await api('removeVolume', { name: 'disk' });
-    expect(registry.byName('disk')).toBeNull();
-  });
+    expect(await api('removeVolume', { name: 'base' })).toMatchObject({ name: 'base' });
+  },
+);
 
-  test('a node that has returned without clients, or is known to have had none, prevents nothing', async () => {
-    const cluster = await newSlowCluster(level);
-    await cluster.attach('n3');
-    cluster.lose('n3');
-    if (level >= 5) cluster.lose('n1');
-    await cluster.time.until(cluster.cluster.start('n3'));
-    await revert(cluster);
-    expect(await cluster.api('volumeInfo', { name: 'disk' })).not.toHaveProperty('unresponsiveNodes');
-  });
+test('an expired owner prevents a revert and a shrink until all clients are disconnected', async () => {
+  const cluster = await newSlowCluster();
+  const { api } = cluster;
+  await cluster.attach('n3');
+  cluster.lose('n3');
+  await expectRefusals(cluster);
+  // Neither a takeover with a clean release, nor the disconnect of another client, has stopped the guest.
+  await api('snapshotVolume', { name: 'disk', body: { name: 'monday' } });
+  await api('disconnectClients', { name: 'disk', body: { client: '192.0.2.1' } });
+  await expectRefusals(cluster);
+  expect(await api('disconnectClients', { name: 'disk' })).toMatchObject({ unresponsiveNodes: ['n3'] });
+  expect(await cluster.resize(1)).toMatchObject({ size: MIB });
+  expect(await revert(cluster)).toMatchObject({ size: 8 * MIB });
+});
 
-  test('views name the nodes that did not respond', async () => {
-    const { attach, failures, api, lose } = await newSlowCluster(level);
-    await attach('n3');
-    failures.set('n3', 'timeout');
-    expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
-      allocatedBytes: null,
-      unresponsiveNodes: ['n3'],
-    });
-    const rows = await api('listVolumes', { query: { kind: 'volume', fields: 'clients' } });
-    expect(rows).toEqual([{ clients: 0, unresponsiveNodes: ['n3'] }]);
-    lose('n3');
-    expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
-      owner: null,
-      allocatedBytes: null,
-      allocatedBytesOutdated: true,
-    });
+test('one disconnect suffices while the lease of a dead owner is still valid', async () => {
+  const cluster = await newSlowCluster();
+  await cluster.attach('n3');
+  cluster.cluster.kill('n3');
+  const disconnecting = cluster.start('disconnectClients', { name: 'disk' });
+  await cluster.time.pass(1000);
+  cluster.expire('n3');
+  await cluster.time.until(disconnecting);
+  expect(await cluster.resize(1)).toMatchObject({ size: MIB });
+});
+
+test('an expired owner prevents no growth, forced shrink or removal', async () => {
+  const { attach, lose, resize, api, registry } = await newSlowCluster();
+  await attach('n3');
+  lose('n3');
+  await resize(16);
+  await resize(1, true);
+  await api('removeVolume', { name: 'disk' });
+  expect(registry.byName('disk')).toBeNull();
+});
+
+test('a node that has returned without clients, or is known to have had none, prevents nothing', async () => {
+  const cluster = await newSlowCluster();
+  await cluster.attach('n3');
+  cluster.lose('n3');
+  cluster.lose('n1');
+  await cluster.time.until(cluster.cluster.start('n3'));
+  await revert(cluster);
+  expect(await cluster.api('volumeInfo', { name: 'disk' })).not.toHaveProperty('unresponsiveNodes');
+});
+
+test('views name the nodes that did not respond', async () => {
+  const { attach, failures, api, lose } = await newSlowCluster();
+  await attach('n3');
+  failures.set('n3', 'timeout');
+  expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
+    allocatedBytes: null,
+    unresponsiveNodes: ['n3'],
+  });
+  const rows = await api('listVolumes', { query: { kind: 'volume', fields: 'clients' } });
+  expect(rows).toEqual([{ clients: 0, unresponsiveNodes: ['n3'] }]);
+  lose('n3');
+  expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
+    owner: null,
+    allocatedBytes: null,
+    allocatedBytesOutdated: true,
   });
 });
 
 test('an expired node that forwarded the I/O of a client prevents a revert and a shrink', async () => {
-  const cluster = await newSlowCluster(5);
+  const cluster = await newSlowCluster();
   await cluster.moveTo('n1');
   await note(cluster, 'n3', [DISK]);
   cluster.lose('n3');
@@ -112,27 +110,8 @@ test('an expired node that forwarded the I/O of a client prevents a revert and a
   await expectRefusals(cluster);
 });
 
-test.each([3, 4])('at level %i, an expired node without a report may have clients of older volumes', async (level) => {
-  const cluster = await newSlowCluster(level);
-  const { api } = cluster;
-  cluster.lose('n3');
-  await expectRefusals(cluster);
-  if (level >= 4) {
-    await api('removeVolume', { name: 'disk' });
-    await api('restoreFromTrash', { name: 'disk' });
-    await expectRefusals(cluster);
-  }
-  await api('createVolume', { body: { name: 'new', size: 8 * MIB } });
-  await api('resizeVolume', { name: 'new', body: { size: MIB, shrink: true } });
-  await api('disconnectClients', { name: 'disk' });
-  await revert(cluster);
-  await cluster.time.until(cluster.cluster.start('n3'));
-  cluster.lose('n3');
-  await expectRefusals(cluster);
-});
-
 test('a revert does not outwait the restart of a node with a client', async () => {
-  const slow = await newSlowCluster(5);
+  const slow = await newSlowCluster();
   await note(slow, 'n3', [DISK]);
   slow.failures.set('n3', 'unavailable');
   const outcome = slow.start('revertVolume', { name: 'disk', body: { snapshot: 'base' } }).catch((error) => error);
@@ -143,7 +122,7 @@ test('a revert does not outwait the restart of a node with a client', async () =
 });
 
 test('a removal does not outwait a stalled node whose client has not reached the new owner', async () => {
-  const cluster = await newSlowCluster(5);
+  const cluster = await newSlowCluster();
   await note(cluster, 'n3', [DISK]);
   await cluster.moveTo('n1');
   cluster.failures.set('n3', 'timeout');
@@ -153,8 +132,8 @@ test('a removal does not outwait a stalled node whose client has not reached the
   expect(await cluster.time.until(outcome)).toMatchObject(UNREACHABLE);
 });
 
-test.each([4, 5])('at level %i, a node that starts later finds the expired owner', async (level) => {
-  const { attach, lose, registry } = await newSlowCluster(level);
+test('a node that starts later finds the expired owner', async () => {
+  const { attach, lose, registry } = await newSlowCluster();
   await attach('n3');
   lose('n3');
   const loaded = new Registry();
@@ -162,12 +141,9 @@ test.each([4, 5])('at level %i, a node that starts later finds the expired owner
   expect(loaded.clientNodesOf(DISK)).toEqual(['n3']);
 });
 
-test('a node records only the changes of its clients, and none below level 5', async () => {
-  const cluster = await newSlowCluster(4);
+test('a node records only the changes of its clients', async () => {
+  const cluster = await newSlowCluster();
   const recorded = () => cluster.registry.volumesWithClientsAt('n3');
-  await note(cluster, 'n3', [DISK]);
-  expect(recorded()).toEqual([]);
-  cluster.commit({ type: 'raiseLevel', level: 5 });
   await note(cluster, 'n3', [DISK, id(2), id(99)]);
   const { index } = cluster.cluster.log.last;
   await note(cluster, 'n3', [DISK, id(2), id(99)]);
@@ -178,7 +154,7 @@ test('a node records only the changes of its clients, and none below level 5', a
 });
 
 test('the clients that a stopping node disconnects stay on record', async () => {
-  const { registry, clock, commit, livenessOf, time } = await newSlowCluster(5);
+  const { registry, clock, commit, livenessOf, time } = await newSlowCluster();
   const notes = new ClientNotes({
     node: 'n3',
     registry,
@@ -194,7 +170,7 @@ test('the clients that a stopping node disconnects stay on record', async () => 
 });
 
 test('a restarted node awaits its clients until they are back, or for 20 s', async () => {
-  const slow = await newSlowCluster(5);
+  const slow = await newSlowCluster();
   const { registry, clock, commit, livenessOf, time } = slow;
   await note(slow, 'n3', [DISK, id(2)]);
   const notes = new ClientNotes({ node: 'n3', registry, clock, log: silentLog, propose: async (each) => commit(each) });
@@ -210,7 +186,7 @@ test('a restarted node awaits its clients until they are back, or for 20 s', asy
 });
 
 test('a restarted node awaits the client of a sticky open until a disconnect', async () => {
-  const slow = await newSlowCluster(5);
+  const slow = await newSlowCluster();
   const { registry, clock, commit, time, api } = slow;
   await api('openVolume', { name: 'disk', body: { shared: true, sticky: true, node: 'n3' } });
   await note(slow, 'n3', [DISK]);
@@ -226,7 +202,7 @@ test.each([
   ['outwaits an owner without clients that has lost its power', 'unavailable', { name: 'disk' }],
   ['does not outwait an owner that is connected, but cannot count its clients', 'timeout', UNREACHABLE],
 ] as const)('a removal %s', async (_, laterFailure, outcome) => {
-  const cluster = await newSlowCluster(5);
+  const cluster = await newSlowCluster();
   await cluster.moveTo('n3');
   cluster.failures.set('n3', 'timeout');
   const removing = cluster.start('removeVolume', { name: 'disk' }).catch((error) => error);
@@ -237,16 +213,16 @@ test.each([
   expect(await cluster.time.until(removing)).toMatchObject(outcome);
 });
 
-test.each([4, 5])('a rename requests a seal for an expired owner from level 5 on (%i)', async (level) => {
-  const { moveTo, lose, commit, registry } = await newSlowCluster(level);
+test('a rename requests a seal for an expired owner', async () => {
+  const { moveTo, lose, commit, registry } = await newSlowCluster();
   await moveTo('n3');
   lose('n3');
   commit({ type: 'rename', id: DISK, name: 'other' });
-  expect(registry.byId(DISK)?.sealBelow).toBe(level < 5 ? undefined : 3);
+  expect(registry.byId(DISK)?.sealBelow).toBe(3);
 });
 
 test('a rename ends the ownership only if a node has not confirmed the new name', async () => {
-  const { moveTo, failures, api, registry } = await newSlowCluster(4);
+  const { moveTo, failures, api, registry } = await newSlowCluster();
   await moveTo('n1');
   await api('renameVolume', { name: 'disk', body: { name: 'a' } });
   expect(registry.byId(DISK)?.owner?.node).toBe('n1');

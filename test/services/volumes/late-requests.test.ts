@@ -49,7 +49,7 @@ const MAINTENANCE = {
 
 test('every method of a node is classified', () => {
   // test/cluster/node-handlers.test.ts delivers these late.
-  const changeMembers = 'drain resume removeNode';
+  const changeMembers = 'drain removeNode';
   // These carry a term, a liveness epoch or a unique id, and apply to nothing else.
   const addressed = 'heartbeat report cancelJob task drainTask changeShared pollBackupWorker stopBackupWorker';
   // These bring forward work that is safe at any time.
@@ -71,8 +71,8 @@ async function expectNoEffect({ time, registry }: SlowCluster, deliver: () => Pr
   expect(volumes()).toEqual(before);
 }
 
-async function startHeld(level: number, message: string, { before, request }: Omit<Case, 'undo'>) {
-  const cluster = await newSlowCluster(level);
+async function startHeld(message: string, { before, request }: Omit<Case, 'undo'>) {
+  const cluster = await newSlowCluster();
   await before?.(cluster.api);
   const client = new AbortController();
   const holding = cluster.hold(message);
@@ -80,86 +80,74 @@ async function startHeld(level: number, message: string, { before, request }: Om
   return { cluster, client, held: await holding, outcome: () => cluster.time.until(result) };
 }
 
-describe.each([4, 5])('at level %i', (level) => {
-  test.each(Object.entries(BOUND))('`%s` has no effect after a failover', async (method, each) => {
-    const { cluster, held } = await startHeld(level, `call ${method}`, each);
+test.each(Object.entries(BOUND))('`%s` has no effect after a failover', async (method, each) => {
+  const { cluster, held } = await startHeld(`call ${method}`, each);
+  await cluster.stall('n1');
+  await each.request(cluster.api);
+  await each.undo(cluster.api);
+  await expectNoEffect(cluster, held.duplicate);
+  await disconnect(cluster.api);
+  await expectNoEffect(cluster, held.duplicate);
+});
+
+test.each(Object.entries(BOUND))('`%s` takes effect once', async (method, each) => {
+  const { cluster, held, outcome } = await startHeld(`call ${method}`, each);
+  held.deliver();
+  expect(await outcome()).not.toBeInstanceOf(Error);
+  await each.undo(cluster.api);
+  await expectNoEffect(cluster, held.duplicate);
+});
+
+test('a request for a volume without an owner ends with the lease of its receiver', async () => {
+  const { cluster, held } = await startHeld('call resize', { request: shrink });
+  await cluster.stall('n2');
+  await expectNoEffect(cluster, held.duplicate);
+});
+
+test.each(['resize', 'remove'])(
+  'a `%s` that was overtaken in a stall is not repeated for its client',
+  async (method) => {
+    const { cluster, held, outcome } = await startHeld(`call ${method}`, BOUND[method]!);
     await cluster.stall('n1');
-    await each.request(cluster.api);
-    await each.undo(cluster.api);
-    await expectNoEffect(cluster, held.duplicate);
-    await disconnect(cluster.api);
-    await expectNoEffect(cluster, held.duplicate);
-  });
-
-  test.each(Object.entries(BOUND))('`%s` takes effect once', async (method, each) => {
-    const { cluster, held, outcome } = await startHeld(level, `call ${method}`, each);
-    held.deliver();
-    expect(await outcome()).not.toBeInstanceOf(Error);
-    await each.undo(cluster.api);
-    // Below level 5, only the end of the ownership voids a request.
-    if (level < 5) await disconnect(cluster.api);
-    await expectNoEffect(cluster, held.duplicate);
-  });
-
-  test('a request for a volume without an owner ends with the lease of its receiver', async () => {
-    const { cluster, held } = await startHeld(level, 'call resize', { request: shrink });
-    await cluster.stall('n2');
-    await expectNoEffect(cluster, held.duplicate);
-  });
-
-  test.each(['resize', 'remove'])(
-    'a `%s` that was overtaken in a stall is not repeated for its client',
-    async (method) => {
-      const { cluster, held, outcome } = await startHeld(level, `call ${method}`, BOUND[method]!);
-      await cluster.stall('n1');
-      await BOUND[method]!.request(cluster.api);
-      await BOUND[method]!.undo(cluster.api);
-      held.deliver();
-      expect(await outcome()).toMatchObject({ code: 'conflict' });
-      expect(cluster.registry.byName('disk')?.sizeBytes).toBe(8 * MIB);
-    },
-  );
-
-  test.each([false, true])('a refused request is repeated only for a client that waits (%s)', async (waits) => {
-    const { cluster, client, held, outcome } = await startHeld(level, 'call resize', BOUND.resize!);
-    await cluster.moveTo('n3');
-    if (!waits) client.abort();
-    held.deliver();
-    expect(await outcome()).toMatchObject(waits ? { size: MIB } : { code: 'cancelled' });
-    expect(cluster.registry.byId(DISK)?.sizeBytes).toBe(waits ? MIB : 8 * MIB);
-  });
-
-  test('a group snapshot is not published after its client has left', async () => {
-    const request: Request = (api) => api('snapshotGroup', { body: { volumes: ['disk'], suffix: 'late' } });
-    const { cluster, client, held, outcome } = await startHeld(level, 'call groupStep', { request });
-    client.abort();
-    held.deliver();
-    expect(await outcome()).toMatchObject({ code: 'cancelled' });
-    expect(cluster.registry.byName('disk@late')).toBeNull();
-  });
-
-  test('a shrink does not pass to the volume that has taken the name', async () => {
-    const { cluster, held, outcome } = await startHeld(level, 'call resize', BOUND.resize!);
-    await cluster.moveTo('n3');
-    await cluster.api('renameVolume', { name: 'disk', body: { name: 'old' } });
-    await cluster.api('createVolume', { body: { name: 'disk', size: 8 * MIB } });
+    await BOUND[method]!.request(cluster.api);
+    await BOUND[method]!.undo(cluster.api);
     held.deliver();
     expect(await outcome()).toMatchObject({ code: 'conflict' });
-  });
+    expect(cluster.registry.byName('disk')?.sizeBytes).toBe(8 * MIB);
+  },
+);
 
-  test('the request of version 0.4.0 is served', async () => {
-    const { cluster, time } = await newSlowCluster(level);
-    const resizing = cluster.nodes
-      .get('n2')!
-      .request('resize', { id: DISK, sizeBytes: MIB, shrink: true, force: true });
-    expect(await time.until(resizing)).toMatchObject({ sizeBytes: MIB });
-  });
+test.each([false, true])('a refused request is repeated only for a client that waits (%s)', async (waits) => {
+  const { cluster, client, held, outcome } = await startHeld('call resize', BOUND.resize!);
+  await cluster.moveTo('n3');
+  if (!waits) client.abort();
+  held.deliver();
+  expect(await outcome()).toMatchObject(waits ? { size: MIB } : { code: 'cancelled' });
+  expect(cluster.registry.byId(DISK)?.sizeBytes).toBe(waits ? MIB : 8 * MIB);
+});
+
+test('a group snapshot is not published after its client has left', async () => {
+  const request: Request = (api) => api('snapshotGroup', { body: { volumes: ['disk'], suffix: 'late' } });
+  const { cluster, client, held, outcome } = await startHeld('call groupStep', { request });
+  client.abort();
+  held.deliver();
+  expect(await outcome()).toMatchObject({ code: 'cancelled' });
+  expect(cluster.registry.byName('disk@late')).toBeNull();
+});
+
+test('a shrink does not pass to the volume that has taken the name', async () => {
+  const { cluster, held, outcome } = await startHeld('call resize', BOUND.resize!);
+  await cluster.moveTo('n3');
+  await cluster.api('renameVolume', { name: 'disk', body: { name: 'old' } });
+  await cluster.api('createVolume', { body: { name: 'disk', size: 8 * MIB } });
+  held.deliver();
+  expect(await outcome()).toMatchObject({ code: 'conflict' });
 });
 
 test.each(Object.entries(MAINTENANCE))(
   'a late `%s` leaves a volume to its owner and client',
   async (method, fields) => {
-    const slow = await newSlowCluster(5);
+    const slow = await newSlowCluster();
     await slow.attach('n3');
     for (const node of slow.cluster.nodes.values()) {
       const call = () => node.request(method as never, { id: DISK, ...fields } as never).catch((error) => error);
@@ -202,7 +190,7 @@ describe('at the commit', () => {
   test.each(Object.entries(COMMANDS))(
     'the registry refuses a `%s` that was repeated and undone',
     async (type, each) => {
-      const { cluster, held } = await startHeld(5, `propose ${type}`, each);
+      const { cluster, held } = await startHeld(`propose ${type}`, each);
       await each.request(cluster.api);
       await each.undo(cluster.api);
       await expectNoEffect(cluster, held.duplicate);
@@ -210,25 +198,25 @@ describe('at the commit', () => {
   );
 
   test('the registry refuses the request of a sender that has lost its lease', async () => {
-    const { cluster, held } = await startHeld(5, 'call resize', BOUND.resize!);
+    const { cluster, held } = await startHeld('call resize', BOUND.resize!);
     await cluster.stall('n2');
     await expectNoEffect(cluster, held.duplicate);
   });
 
   test('a resize to the present size voids an earlier shrink', async () => {
-    const { cluster, held } = await startHeld(5, 'call resize', BOUND.resize!);
+    const { cluster, held } = await startHeld('call resize', BOUND.resize!);
     await grow(cluster.api);
     await expectNoEffect(cluster, held.duplicate);
   });
 
   test('the removal of a snapshot does not void a resize of its volume', async () => {
-    const { cluster, held } = await startHeld(5, 'call resize', BOUND.resize!);
+    const { cluster, held } = await startHeld('call resize', BOUND.resize!);
     await cluster.api('removeVolume', { name: 'base' });
     expect(await held.duplicate()).toMatchObject({ sizeBytes: MIB });
   });
 
   test('fifty commands for one volume all succeed, with two attempts each at most', async () => {
-    const { start, time, sent, registry } = await newSlowCluster(5);
+    const { start, time, sent, registry } = await newSlowCluster();
     const keys = Array.from({ length: 50 }, (_, at) => `key${at}`);
     await time.until(Promise.all(keys.map((key) => start('labelVolume', { name: 'disk', body: { [key]: 'x' } }))));
     expect(Object.keys(registry.byId(DISK)!.labels)).toHaveLength(50);

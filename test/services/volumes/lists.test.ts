@@ -8,7 +8,7 @@ import { DOUBT_LABEL, type VolumeId } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { type AdminOptions, adminHandlers } from '../../../src/node/control/handlers.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
-import type { VolumeRecord } from '../../../src/registry/index.ts';
+import { LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
 import { creation, NOON, RegistryHarness } from '../../registry/harness.ts';
 import { longOnly } from '../../support/long-only.ts';
@@ -16,11 +16,11 @@ import { newAccountCluster } from '../accounts/account-cluster.ts';
 
 type Stats = { id: VolumeId; clients: number; blocks: number }[];
 
-function newCluster(level = 4, stored: Stats | null = []) {
+function newCluster(level: number = LATEST_LEVEL, stored: Stats | null = []) {
   const harness = new RegistryHarness();
   for (const name of ['a', 'b']) {
     const addresses = { peerId: `peer${name}`, controlAddresses: [], dataAddresses: [] };
-    harness.do({ type: 'startNode', name, ...addresses, version: versionOf(level) });
+    harness.do({ type: 'startNode', name, ...addresses, version: versionOf(LATEST_LEVEL) });
   }
   for (let next = 2; next <= level; next++) harness.do({ type: 'raiseLevel', level: next });
   const calls: string[] = [];
@@ -87,7 +87,7 @@ describe('a list', () => {
 
   test('has the allocation from the store: 0 if it has no blocks, and null if it does not respond', async () => {
     const allocated = async (stored: Stats | null) => {
-      const { harness, request } = newCluster(4, stored);
+      const { harness, request } = newCluster(LATEST_LEVEL, stored);
       harness.create('v', { blockSizeBytes: 1 << 22 });
       return (await request('listVolumes'))[0]?.allocatedBytes;
     };
@@ -194,17 +194,18 @@ describe('a family', () => {
     await expect(family(`id:${golden.id}`)).rejects.toMatchObject({ code: 'not-found' });
   });
 
-  test('ends at a removed parent below feature level 4', async () => {
+  test('ends at a removed parent if the records were stored without lineage', async () => {
     const { harness, snapshot, clone, remove, family } = newCluster(3);
     const golden = snapshot(harness.create('base'), 'golden');
     expect(clone(golden, 'a')).not.toHaveProperty('ancestorIds');
     clone(golden, 'b');
+    harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
     remove(golden);
     expect(outline(await family('a'))).toEqual(['-', ' a', ' b']);
   });
 
-  test.each([3, 4])('of a stored image has all its clones from level 4 on: level %i', async (level) => {
-    const { admin, addUser, store, snapshot } = await newAccountCluster(level);
+  test('of a stored image has all its clones', async () => {
+    const { admin, addUser, store, snapshot } = await newAccountCluster();
     const objects = ['debian', 'other'].map((name) => ({ method: 'PUT', path: `demo/images/${name}` }));
     const uploads = objects.map((object) => ({ ...object, body: 'x'.repeat(512) }));
     await store(await addUser('demo:anna'), { method: 'PUT', path: 'demo/images' }, ...uploads);
@@ -218,9 +219,9 @@ describe('a family', () => {
     await snapshot('vm1', 'vm1@1');
     await admin.request('removeVolume', { name: 'vm1' });
     const family = await admin.request('volumeFamily', { name: 'vm1@1' });
-    expect(family.image).toBe(level === 4 ? image : null);
-    expect(outline(family)).toEqual(level === 4 ? ['-', ' vm1@1', 'vm2'] : ['-', ' vm1@1']);
-    expect(await admin.request('countVolumes', { query: { image } })).toEqual({ total: level === 4 ? 2 : 0 });
+    expect(family.image).toBe(image);
+    expect(outline(family)).toEqual(['-', ' vm1@1', 'vm2']);
+    expect(await admin.request('countVolumes', { query: { image } })).toEqual({ total: 2 });
   });
 
   longOnly(test)('with thousands of clones is bounded, and a scan of it sees one state', async () => {

@@ -52,7 +52,7 @@ it('sums the nodes, beside a live observer and with a volume that was removed', 
   });
 });
 
-it('never reports a period as idle that a restarted or an older node has not recorded', async () => {
+it('never reports a period as idle that a restarted or an unresponsive node has not recorded', async () => {
   const { start, step, iops, view, nodes } = setUp();
   write(start('a'), 1, 3);
   write(start('b'), 1, 4);
@@ -60,10 +60,10 @@ it('never reports a period as idle that a restarted or an older node has not rec
   start('b');
   step();
   expect(await iops()).toEqual([3, null, 0]);
-  nodes.set('old', null);
+  nodes.set('silent', null);
   expect(await iops()).toEqual([3, null, null]);
   expect(await view()).toMatchObject({
-    missing: ['old'],
+    missing: ['silent'],
     samples: [2, 2, 1].map((missingNodes) => ({ missingNodes })),
   });
 });

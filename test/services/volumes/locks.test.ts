@@ -4,16 +4,18 @@ import { localAdmin } from '../../../chaos/sim/local-admin.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { nextTurn, pause, withTimeout } from '../../../src/base/index.ts';
 import { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { lockHandlers } from '../../../src/services/volumes/locks.ts';
 import { ownedDisk } from '../../registry/harness.ts';
 
-/** Node `a` owns the volume, and node `b` opens it. Each call to `slowNode` takes `delayMs`. */
+/** Node `a` owns the volume, and node `b` opens it. `slowNode` confirms a change after `delayMs`. */
 async function open(slowNode: string, delayMs: number, expires = false) {
   const [harness, clock] = [ownedDisk(), new ManualClock()];
+  harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const { registry } = harness;
   let calls = 0;
-  const call = async (node: string, _method: string, _parameters: object, timeoutMs: number) => {
-    if (node !== slowNode) return;
+  const call = async (node: string, method: string, _parameters: object, timeoutMs: number) => {
+    if (node !== slowNode || method !== 'settle') return;
     if (++calls === 1 && expires)
       harness.do({ type: 'expireNode', node, livenessEpoch: harness.lifeOf(node), term: 1 });
     await withTimeout(pause(clock, delayMs), timeoutMs, clock);

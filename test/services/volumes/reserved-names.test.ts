@@ -12,8 +12,8 @@ import { DISK, newSlowCluster } from '../slow-cluster.ts';
 const RESERVED = { code: 'in-use', message: expect.stringMatching(/"disk" is reserved for a client .* at node n3/) };
 
 /** A guest at n3 has attached the volume as `disk`. */
-async function withGuest(level = 6) {
-  const slow = await newSlowCluster(level);
+async function withGuest() {
+  const slow = await newSlowCluster();
   const { cluster, time, api, registry } = slow;
   const attach = async (node: string, name: string, certificate?: string) => {
     const guest = await time.until(attachGuest(cluster.nodes.get(node)!.data, name, certificate));
@@ -188,15 +188,6 @@ test('a recovery keeps the reservation, and its adoption gives the name to no ot
   expect(updates).toMatchObject([{ after: { name: 'base' } }]);
 });
 
-test('level 5 only warns, and its guests are recorded when the level rises', async () => {
-  const { commit, time, registry, rename, isReserved } = await withGuest(5);
-  expect((await rename('disk', 'old')).warnings).toEqual([expect.stringContaining('whichever volume')]);
-  expect(registry.byId(DISK)).not.toHaveProperty('writers');
-  commit({ type: 'raiseLevel', level: 6 });
-  await time.pass(1000);
-  expect(isReserved()).toBe(true);
-});
-
 test.each([
   ['for a day', { bootId: 'boot' }, [true, false]],
   ['as long as a sticky open lasts', { bootId: 'boot', sticky: true }, [true, true]],
@@ -215,7 +206,6 @@ test.each([
     node: 'n3',
     bootId: situation.bootId,
     recordOf: (id) => registry.byId(id),
-    level: () => registry.level,
     livenessEpoch: () => livenessOf('n3').livenessEpoch,
     propose: async (command) => commit(command),
     processExists: () => true,

@@ -3,13 +3,14 @@ import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { revertVolume } from '../../../src/services/volumes/reverting.ts';
 import { epoch, id, ownedDisk } from '../../registry/harness.ts';
 
 /** Node a owns volume 1, and 2 is a snapshot of it. */
 function cluster() {
   const story = ownedDisk();
-  for (const level of [2, 3]) story.do({ type: 'raiseLevel', level });
+  story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   const clients = new Map([['a', 0]]);
   const { registry } = story;
   let index = 1_000;

@@ -10,8 +10,8 @@ export function checkData(facts: HealthFacts): RuleResults {
 }
 
 function checkDamage({ scrub }: HealthFacts): HealthProblem | false {
-  if (typeof scrub === 'string') return false;
-  const { running, last, damagedBlocks = [] } = scrub;
+  if (scrub === 'failed') return false;
+  const { running, last, damagedBlocks } = scrub;
   const items = Math.max(running?.damagedCount ?? 0, last?.damagedCount ?? 0);
   // A read records a damaged block long before a scrub names what uses it.
   const count = items || damagedBlocks.length;
@@ -47,7 +47,7 @@ function checkDamage({ scrub }: HealthFacts): HealthProblem | false {
 function checkLostWrites({ summary, volumes, nowMs }: HealthFacts): HealthProblem | false {
   // Times in this form sort as text, which saves parsing one for each volume.
   const since = new Date(nowMs - LOST_WRITES_MS).toISOString();
-  if (typeof summary === 'string' || summary.lostWritesAt === null || summary.lostWritesAt <= since) return false;
+  if (summary === 'failed' || summary.lostWritesAt === null || summary.lostWritesAt <= since) return false;
   const recent = volumes?.lostWrites.filter(({ noticedAt }) => noticedAt > since) ?? [];
   const whose = recent.length === 0 ? '' : ` of ${namesOf('volume', recent)}`;
   return {
@@ -60,7 +60,7 @@ function checkLostWrites({ summary, volumes, nowMs }: HealthFacts): HealthProble
 }
 
 function checkRecovery({ summary, volumes, isRestoreUnconfirmed = false }: HealthFacts): RuleResults {
-  if (typeof summary === 'string') return [];
+  if (summary === 'failed') return [];
   const { doubtful: count, gcSuspended } = summary;
   const doubtful = volumes?.doubtful ?? [];
   const names = doubtful.length === 0 ? '' : `: ${listOf(doubtful, ({ name }) => name, count)}`;

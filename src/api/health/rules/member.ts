@@ -1,5 +1,4 @@
 /** The health rules for the quorum, the members and their versions. */
-import type { FEATURES } from '../../../base/index.ts';
 import type { ClusterView, NodeView } from '../../cluster.ts';
 import { describeWait, waitHint } from '../../floor.ts';
 import { majorityZone } from '../../zones.ts';
@@ -14,9 +13,6 @@ import {
   type RuleResults,
   subjectOf,
 } from '../problem.ts';
-
-/** Below this feature level, an owner stops serving when its lease expires. A browser cannot load `base`. */
-const SEAL_LEVEL: typeof FEATURES.seals = 4;
 
 export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFacts): RuleResults {
   return [
@@ -47,10 +43,7 @@ function startHint(nodes: readonly NodeView[]): string {
 function checkQuorum(cluster: ClusterView, isLagging: boolean): HealthProblem | false {
   if (cluster.quorum && !isLagging) return false;
   const { all, up, down, needed } = votersOf(cluster);
-  const volumes =
-    cluster.level < SEAL_LEVEL
-      ? 'Client I/O is blocked, and no volume can be created, changed or moved.'
-      : 'No volume can be created, changed or moved, and none can fail over.';
+  const volumes = 'No volume can be created, changed or moved, and none can fail over.';
   const hasObjects = cluster.objectIndex.state !== 'unused';
   const consequence = hasObjects ? `${volumes} Objects are unavailable.` : volumes;
   if (up >= needed)

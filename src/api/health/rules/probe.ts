@@ -192,7 +192,7 @@ function checkProcesses(cluster: ClusterView): RuleResults {
 
 /** The error is left out, because it may quote the key of a tenant's object. */
 function checkObjectIndex({ objectIndex, quorum }: ClusterView): HealthProblem | false {
-  if (objectIndex === undefined || !(objectIndex.state in FAULTS)) return false;
+  if (!(objectIndex.state in FAULTS)) return false;
   const { state, node } = objectIndex;
   if (state === 'no-owner' && !quorum) return false;
   return {

@@ -6,7 +6,7 @@ import type { HealthFacts } from '../facts.ts';
 import { argumentOf, problemOf, type RuleResults, sentenceOf, subjectOf } from '../problem.ts';
 
 export function checkStandby({ standby, schedules, dormantScheduleIds = [] }: HealthFacts): RuleResults {
-  const all = typeof schedules === 'string' ? [] : schedules;
+  const all = schedules === 'failed' ? [] : schedules;
   const superseded = all.filter(({ id, supersededBy }) => supersededBy && !dormantScheduleIds.includes(id));
   return [
     problemOf('schedule-superseded', 'schedule', superseded, (_, { supersededBy }) => ({

@@ -33,7 +33,7 @@ export function checkWorkers(facts: HealthFacts): RuleResults {
 }
 
 function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
-  if (typeof all === 'string') return [];
+  if (all === 'failed') return [];
   // A superseded one has its own finding, and must not be resumed.
   const schedules = all.filter(({ supersededBy }) => supersededBy === undefined);
   const failing = schedules.flatMap(({ id, name, lastRun }) =>
@@ -93,7 +93,7 @@ function checkSlowGroups(schedules: readonly ScheduleView[]): RuleResults[number
 
 /** Unreadable rules are reported once no bucket is known to lack one. */
 function checkVersionedBuckets({ schedules }: HealthFacts): RuleResults[number] {
-  if (typeof schedules === 'string') return false;
+  if (schedules === 'failed') return false;
   const state = schedules.some(({ lastRun }) => lastRun?.noncurrentVersions === 'kept') ? 'kept' : 'unknown';
   const affected = schedules.filter(({ lastRun }) => lastRun?.noncurrentVersions === state);
   const { problem, remedy } = describeNoncurrentVersions(state);
@@ -104,7 +104,7 @@ function checkVersionedBuckets({ schedules }: HealthFacts): RuleResults[number] 
 }
 
 function checkBackups({ schedules }: HealthFacts): RuleResults[number] {
-  if (typeof schedules === 'string') return false;
+  if (schedules === 'failed') return false;
   const damaged = schedules.flatMap(({ id, name, target, lastRun }) =>
     lastRun?.verification?.damagedBackups ? { id, name, target: String(target), ...lastRun.verification } : [],
   );
@@ -131,12 +131,12 @@ function failureKeys({ failed, failures }: NonNullable<ScheduleView['lastRun']>)
 }
 
 function gcErrorOf({ gc }: HealthFacts) {
-  const error = typeof gc === 'string' ? null : (gc.last?.error ?? null);
+  const error = gc === 'failed' ? null : (gc.last?.error ?? null);
   return error?.code === 'cancelled' ? null : error;
 }
 
 function scrubErrorOf({ scrub }: HealthFacts) {
-  return typeof scrub === 'string' ? null : (scrub.running?.error ?? null);
+  return scrub === 'failed' ? null : (scrub.running?.error ?? null);
 }
 
 /** These failures are in the registry, so they outlast their leader. */
@@ -159,7 +159,7 @@ function checkRecordedWork(facts: HealthFacts): RuleResults {
 
 function checkIndexTasks({ cluster: { objectIndex, nodes } }: HealthFacts): RuleResults[number] {
   // Any other state is a finding of its own, with the same cause.
-  if (objectIndex?.state !== 'serving') return false;
+  if (objectIndex.state !== 'serving') return false;
   const tasks = nodes.find(({ name }) => name === objectIndex.node)?.probes?.objectIndex.failingTasks ?? [];
   const accounts = Array.from(new Set(tasks.flatMap((task) => task.accounts)), (name) => ({ name }));
   const owners = accounts.length === 0 ? '' : ` of ${namesOf('account', accounts)}`;
@@ -177,10 +177,10 @@ function checkIndexTasks({ cluster: { objectIndex, nodes } }: HealthFacts): Rule
 
 function checkLeader(facts: HealthFacts): RuleResults {
   const { cluster, leader, gc, summary } = facts;
-  const { gcIntervalMs = null, workers = [] } = typeof leader === 'string' ? {} : leader;
+  const { gcIntervalMs = null, workers = [] } = leader === 'failed' ? {} : leader;
   // Until a recovery is finished, GC cannot run at all.
-  const isSuspended = typeof summary !== 'string' && summary.gcSuspended;
-  const isPending = typeof gc !== 'string' && gc.pending && !isSuspended;
+  const isSuspended = summary !== 'failed' && summary.gcSuspended;
+  const isPending = gc !== 'failed' && gc.pending && !isSuspended;
   const reported = [gcErrorOf(facts) && 'gc', scrubErrorOf(facts) && 'scrub'];
   const failing = workers
     .filter(({ name, failing, awaitsAdoption }) => failing && !awaitsAdoption && !reported.includes(name))

@@ -1,9 +1,8 @@
 /** `archipelago status`, `cluster status` and `node ls`. */
 import { type Command, Option } from 'commander';
-import type { ClusterView, NodeView } from '../../../api/admin.ts';
-import { olderNode } from '../../../api/client/client.ts';
+import type { NodeView } from '../../../api/admin.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
-import { table, warn } from '../../../terminal/output.ts';
+import { table } from '../../../terminal/output.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { clusterReport } from '../views.ts';
 import { briefClusterReport, MAX_LISTED_NODES } from './large-cluster.ts';
@@ -12,15 +11,10 @@ import type { AssessedCluster } from './report.ts';
 /** A paused node accepts connections, but never responds. */
 const RESPONSE_TIMEOUT_MS = 20_000;
 
-async function fetchCluster({ client }: CommandContext<object>): Promise<ClusterView> {
+export async function fetchAssessedCluster({ client }: CommandContext<object>): Promise<AssessedCluster> {
   const node = await client();
-  return lazyRequest(() => node, { timeoutMs: RESPONSE_TIMEOUT_MS })('clusterStatus');
-}
-
-export async function fetchAssessedCluster(call: CommandContext<object>): Promise<AssessedCluster> {
-  const view = await fetchCluster(call);
-  if (view.health === undefined) throw olderNode();
-  return { ...view, health: view.health };
+  // A `ClusterView` lacks `health` only as the input of the assessment.
+  return (await lazyRequest(() => node, { timeoutMs: RESPONSE_TIMEOUT_MS })('clusterStatus')) as AssessedCluster;
 }
 
 /** `parent` is the program or its `cluster` group. */
@@ -36,12 +30,9 @@ export function addStatusCommand(parent: Command, session: CliSession): void {
     options: [new Option('--all', 'list every node of a large cluster')],
     examples: [name, `${name} --all`, `${name} --node n2 --json`],
     async run(call) {
-      const view = await fetchCluster(call);
-      const { health, nodes, quorum, leader } = view;
+      const view = await fetchAssessedCluster(call);
       const report = call.options.all ? clusterReport : briefClusterReport;
-      if (health !== undefined) return { json: view, text: report({ ...view, health }) };
-      if (!call.asJson) warn(['the health is unknown, because the node is older than 0.5.0; upgrade it']);
-      return { json: view, text: nodeTable(nodes, quorum ? leader : null) };
+      return { json: view, text: report(view) };
     },
   });
 }

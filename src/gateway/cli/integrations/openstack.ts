@@ -1,6 +1,5 @@
 /** `archipelago openstack …` */
 import { type Command, Option } from 'commander';
-import { olderNode } from '../../../api/client/client.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { formatSettings } from '../../../integrations/openstack/ini.ts';
 import { type Deployment, SERVICES, type Service, settingsOf } from '../../../integrations/openstack/settings.ts';
@@ -79,7 +78,6 @@ async function findAddresses(
   if (!lacksApi && !lacksGateway) return { api, gateways };
   const node = await client();
   const { urls } = await node.request('diagnostics');
-  if (urls === undefined) throw olderNode();
   if (lacksGateway && urls.gateway === null)
     throw invalid('this node runs no object gateway, which Glance needs', 'name one with --gateway URL');
   return {

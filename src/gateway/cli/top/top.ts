@@ -42,12 +42,9 @@ export function addTopCommand(program: Command, session: CliSession): void {
         const [input, options] = [{ query: { limit, sort: order } }, { timeoutMs: TIMEOUT_MS, signal }];
         const [volumes, objects] = await Promise.all([
           request('clusterLoad', input, options),
-          request('objectLoad', input, options).catch((error: ArchipelagoError) =>
-            // A node before 0.6.0 lacks the route.
-            error.code === 'not-found' ? null : Promise.reject(error),
-          ),
+          request('objectLoad', input, options),
         ]);
-        return { ...volumes, ...(objects && { objects }) };
+        return { ...volumes, objects };
       };
       const view = await sample(sort);
       if (asJson || once || !hasScreen()) {

@@ -19,8 +19,7 @@ import {
   tableLines,
 } from './tables.ts';
 
-/** A node before 0.6.0 reports no `objects`. */
-export type TopView = LoadView & { readonly objects?: ObjectLoadView };
+export type TopView = LoadView & { readonly objects: ObjectLoadView };
 
 const UNLIMITED: Size = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
 /** Unless everything fits, the nodes get at most this part of the rows. */
@@ -76,7 +75,7 @@ const CACHE_COLUMNS: readonly Column<Row>[] = [
 export function loadLines(view: TopView, order: Order, size = UNLIMITED): ScreenLine[] {
   // Objects get half of the rows, and those that the volumes leave.
   const rows = Math.max(Math.floor(size.rows / 2), size.rows - volumeLines(view, order, size).length);
-  const objects = view.objects === undefined ? [] : objectLines(view.objects, order, { ...size, rows });
+  const objects = objectLines(view.objects, order, { ...size, rows });
   return [...volumeLines(view, order, { ...size, rows: size.rows - objects.length }), ...objects];
 }
 

@@ -3,7 +3,6 @@
 import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../../api/client/client.ts';
-import { olderNode } from '../../../api/client/client.ts';
 import { removePermanently } from '../../../api/client/permanent-removal.ts';
 import {
   damageOfCopy,
@@ -11,7 +10,7 @@ import {
   type SnapshotDamage,
   uncheckedWarning,
 } from '../../../api/client/snapshot-damage.ts';
-import { TransferJob } from '../../../api/client/transfer-job.ts';
+import { TransferJob, type TransferSession } from '../../../api/client/transfer-job.ts';
 import { onAbort } from '../../../api/jobs/job.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../../images/copy.ts';
@@ -73,19 +72,15 @@ function describeDamage(name: string, before: DamageCheck, after: DamageCheck): 
 }
 
 /** Creates a snapshot that lives as long as the connection. */
-async function openSnapshot(volume: string, client: AdminClient): Promise<AdminStream<VolumeView>> {
-  const session = await client.open('beginExport', { body: { volume, name: snapshotName(volume) } });
-  if (session.jobId !== null) return session;
-  // A node without jobs would refuse the removal of the snapshot, after the whole transfer.
-  session.close();
-  throw olderNode();
+function openSnapshot(volume: string, client: AdminClient): Promise<AdminStream<VolumeView>> {
+  return client.open('beginExport', { body: { volume, name: snapshotName(volume) } });
 }
 
 /**
  * Lists the export of a snapshot as a job. The export needs nothing else from the session, so only a cancellation
  * stops it: a front keeps its NBD connection across a restart of the node.
  */
-async function openJob(snapshot: VolumeView, client: AdminClient): Promise<AdminStream<VolumeView>> {
+async function openJob(snapshot: VolumeView, client: AdminClient): Promise<TransferSession<VolumeView>> {
   // The export can do without the job, and its next request reports an outage.
   const session = await client.open('beginExport', { body: { volume: snapshot.name } }).catch(() => null);
   if (session === null)

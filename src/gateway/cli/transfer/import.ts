@@ -60,7 +60,7 @@ async function importFrom(
   const size = sizeOf(source, request);
   const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize, force } });
   const job = new TransferJob(client, clock, session);
-  const own = session.jobId === null ? name : `id:${session.value.id}`;
+  const own = `id:${session.value.id}`;
   try {
     // The volume is still hidden, so it never appears without its labels.
     if (labels !== undefined) await client.request('labelVolume', { name: own, body: labels });

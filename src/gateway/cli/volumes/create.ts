@@ -161,7 +161,7 @@ function addPublishCommand(volume: Command, session: CliSession): void {
     summary: 'Create an object with the content of a snapshot',
     details:
       'No data is copied. The object is a raw image that outlives the snapshot, and counts towards the quota of its ' +
-      'account. Its bucket must exist, and an existing object is never replaced. Requires feature level 7.',
+      'account. Its bucket must exist, and an existing object is never replaced.',
     options: [new Option('--if-missing', 'succeed if the object was already made of this snapshot')],
     examples: ['volume publish disk1@clean object:/demo/images/clean.raw'],
     async run({ args, options, api }) {

@@ -25,7 +25,6 @@ export function addLockCommands(volume: Command, session: CliSession): void {
     ],
     async run({ args, options, api }) {
       const { shared = false, sticky, force } = options;
-      // Older nodes accept only `shared`, so the other fields stay undefined unless they are set.
       const view = await api('openVolume', { name: checkedName(args[0]!), body: { shared, sticky, force } });
       return { json: view, text: lockLine(view) };
     },
@@ -64,8 +63,7 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
 }
 
-/** Older nodes do not report `sticky`. */
-function lockLine({ name, mode, holder, nodes, sticky = [], fenced }: LockView): string {
+function lockLine({ name, mode, holder, nodes, sticky, fenced }: LockView): string {
   const out = fenced.length > 0 ? ` Fenced until reopened: ${fenced.join(', ')}.` : '';
   if (mode === null) return `'${name}' is not open.${out}`;
   const kept = sticky.length > 0 ? ` Sticky (survives restarts) at: ${sticky.join(', ')}.` : '';

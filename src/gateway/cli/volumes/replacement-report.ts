@@ -23,10 +23,11 @@ export function replacementSections({ outdatedReferences = [], replacedVolumes =
   const snapshots = replacedVolumes
     .filter(({ snapshots }) => snapshots.length > 0)
     .map(({ name, snapshots }) => visible(`These snapshots stay with '${name}': ${listOf(snapshots)}.`));
-  const writable = replacedVolumes.some((each) => each.writable);
-  const state = writable
-    ? 'Below feature level 7, the old volumes stay writable: a guest with an old id gets outdated data.'
-    : 'The old volumes refuse writers until `volume accept`.';
+  const writable = replacedVolumes.filter((each) => each.writable).map(({ name }) => name);
+  const state =
+    writable.length > 0
+      ? visible(`These old volumes stay writable, so a guest with an old id gets outdated data: ${listOf(writable)}.`)
+      : 'The old volumes refuse writers until `volume accept`.';
   return [
     rows.length === 0 ? '' : table(['VOLUME', 'NEEDS AN UPDATE', 'SITE', 'OLD REFERENCE'], rows),
     [...remedies, ...(replacedVolumes.length > 0 ? [state] : []), ...snapshots].join('\n'),

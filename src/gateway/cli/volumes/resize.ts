@@ -7,8 +7,7 @@
  */
 import { type Command, Option } from 'commander';
 import type { VolumeView } from '../../../api/admin.ts';
-import { type AdminRequest, olderNode } from '../../../api/client/client.ts';
-import { violatesSchema } from '../../../api/operation.ts';
+import type { AdminRequest } from '../../../api/client/client.ts';
 import { parseArgument } from '../../../api/text/arguments.ts';
 import { parseNewSize } from '../../../api/text/quantities.ts';
 import { ArchipelagoError, refuseProblem, sizeProblem } from '../../../base/index.ts';
@@ -56,7 +55,6 @@ async function resizeTo(api: AdminRequest, name: string, options: ResizeOptions)
     throw new ArchipelagoError('invalid-argument', `--size '${options.size}' is not a size`, {
       hint: 'to shrink a volume, give its new size and --shrink',
     });
-  // Older nodes do not accept `force`, and shrink regardless of clients.
   const body = { size: parseSize(options.size), shrink: options.shrink === true, force: options.force };
   // Only a size with a fraction can be taken for a rounded one.
   if (options.size.includes('.')) {
@@ -77,8 +75,6 @@ export async function growBy(api: AdminRequest, name: string, options: ResizeOpt
   refuseProblem(`the new size of ${size} bytes`, sizeProblem(size));
   return api('resizeVolume', { name, body: { size, ifSize } }).catch((cause: unknown) => {
     if (!(cause instanceof ArchipelagoError)) throw cause;
-    // Both sizes are valid, so the node has rejected the field.
-    if (violatesSchema(cause)) throw olderNode(`give the new size: --size ${size}`);
     if (cause.code !== 'timeout' && cause.code !== 'unavailable') throw cause;
     const hint = `the volume may have grown; retry with --size ${size}, which cannot grow it twice`;
     throw new ArchipelagoError(cause.code, cause.message, { cause, hint });

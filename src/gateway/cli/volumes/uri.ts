@@ -1,6 +1,6 @@
 /** `archipelago volume uri`. */
 import { type Command, Option } from 'commander';
-import { refuseReplaced, replacedError, requireFeature } from '../../../base/index.ts';
+import { refuseReplaced, replacedError } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../../nbd/attaching.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
@@ -57,22 +57,13 @@ export function addUriCommand(volume: Command, session: CliSession): void {
       const { format, pinned, guest, bound } = options;
       const input = { name: checkedName(args[0]!), query: { node: options.node, pinned, guest, bound } };
       const node = await client();
-      // An older node would only report an unknown parameter.
-      if (guest || pinned) {
-        const { level } = await node.request('clusterStatus', {});
-        if (guest) requireFeature(level, 'guestExports', bound ? '--bound' : '--guest');
-        else requireFeature(level, 'clusterDevices', '--pinned');
-      }
       const response = await node.request('volumeUri', input);
       const volume = { ...response, name: input.name };
       if (input.name === `id:${response.id}`) refuseReplaced(volume);
       if (response.replaced) warn([`${replacedError(volume)!.message}; this export is read-only`]);
       const view = { ...response, uri: localUriFor(format, response.uri, response.commonUri) };
       const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
-      // Older nodes do not report `readOnly` or `reconnectSeconds`.
-      const isSnapshot = async () => (await node.request('volumeInfo', { name: input.name })).kind === 'snapshot';
-      const readOnly = format !== 'uri' && (view.readOnly ?? (await isSnapshot()));
-      const uri = attachText(format, plain, view.reconnectSeconds ?? 300, readOnly);
+      const uri = attachText(format, plain, view.reconnectSeconds, view.readOnly);
       const warning = guest && !view.readOnly ? RECONNECT_WARNINGS[format] : undefined;
       if (warning !== undefined) warn([warning]);
       return { json: { uri }, text: uri };

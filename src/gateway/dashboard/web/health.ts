@@ -25,8 +25,6 @@ export interface HealthSummary {
 
 export function summarizeHealth({ connection, isLagging, isStale, cluster, assessment }: HealthInput): HealthSummary {
   if (connection === 'cut') return unknown('this page has no connection to the cluster.');
-  if (connection === 'live' && cluster !== null && assessment === null)
-    return unknown('the node is older than version 0.5.0, and must be upgraded.');
   if (isStale) return unknown('the node has stopped reporting it.');
   if (connection === 'connecting' || cluster === null || assessment === null)
     return { state: 'checking', title: 'Checking', detail: 'waiting for the status of the cluster.', findings: [] };

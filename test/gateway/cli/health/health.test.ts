@@ -1,6 +1,6 @@
 /** `health`, `status` and `node ls`, run in this process against the admin server. */
 import { Command } from 'commander';
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { assessed, clusterOf } from '../../../../chaos/fixtures/health-facts.ts';
 import type { ClusterView, NodeView } from '../../../../src/api/admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
@@ -89,13 +89,4 @@ it('lists the nodes', async () => {
     n3    -      -              voter   down,maintenance           0  -        -
     "
   `);
-});
-
-it('a node that sends no assessment is never reported as healthy', async () => {
-  const view = clusterOf([{ version: '0.4.0' }]);
-  await expect(run('health', view)).rejects.toThrow('older version');
-  const warn = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  onTestFinished(() => warn.mockRestore());
-  expect((await run('status', view)).text).toMatch(/^NODE.*\nn1 .*0\.4\.0/);
-  expect(String(warn.mock.lastCall?.[0])).toContain('the health is unknown');
 });

@@ -18,8 +18,6 @@ it('lists the voters, some failed learners and the zones', () => {
     WARNING [zone-majority] Zone rack1 holds the majority: it has 4 of 7 votes. The cluster stops if that zone fails.
       Remedy: Run nodes that may vote in at least three zones, and set \`zone\` in each node.toml. The
               votes then spread automatically.
-    NOTE [check-unsupported] Older versions do not report these: the processes, links, I/O and certificates of nodes host1, host2, host3, host4, host5 and 195 more.
-      Remedy: Upgrade all nodes, and run \`archipelago cluster upgrade --finish\`.
 
     leader:  host1, term 1
     volumes: 2700
@@ -27,23 +25,23 @@ it('lists the voters, some failed learners and the zones', () => {
              256T used, 256T available
 
     NODE     ROLE     ZONE   UP   LEASE  VOLUMES    CLIENTS  VERSION  PIDS  PEER ID
-    host1    voter    rack1  yes  yes          9  9 of 1000  0.4.0    1 2   peer1
-    host2    voter    rack1  yes  yes          9  9 of 1000  0.4.0    1 2   peer2
-    host3    voter    rack1  yes  yes          9  9 of 1000  0.4.0    1 2   peer3
-    host4    voter    rack1  yes  yes          9  9 of 1000  0.4.0    1 2   peer4
-    host101  voter    rack2  yes  yes          9  9 of 1000  0.4.0    1 2   peer101
-    host102  voter    rack2  yes  yes          9  9 of 1000  0.4.0    1 2   peer102
-    host201  voter    rack3  NO   NO           0          -  0.4.0    -     peer201
-    host202  learner  rack3  NO   NO           0          -  0.4.0    -     peer202
-    host203  learner  rack3  NO   NO           0          -  0.4.0    -     peer203
-    host204  learner  rack3  NO   NO           0          -  0.4.0    -     peer204
-    host205  learner  rack3  NO   NO           0          -  0.4.0    -     peer205
-    host206  learner  rack3  NO   NO           0          -  0.4.0    -     peer206
-    host207  learner  rack3  NO   NO           0          -  0.4.0    -     peer207
-    host208  learner  rack3  NO   NO           0          -  0.4.0    -     peer208
-    host209  learner  rack3  NO   NO           0          -  0.4.0    -     peer209
-    host210  learner  rack3  NO   NO           0          -  0.4.0    -     peer210
-    host211  learner  rack3  NO   NO           0          -  0.4.0    -     peer211
+    host1    voter    rack1  yes  yes          9  9 of 1000  0.7.0    1 2   peer1
+    host2    voter    rack1  yes  yes          9  9 of 1000  0.7.0    1 2   peer2
+    host3    voter    rack1  yes  yes          9  9 of 1000  0.7.0    1 2   peer3
+    host4    voter    rack1  yes  yes          9  9 of 1000  0.7.0    1 2   peer4
+    host101  voter    rack2  yes  yes          9  9 of 1000  0.7.0    1 2   peer101
+    host102  voter    rack2  yes  yes          9  9 of 1000  0.7.0    1 2   peer102
+    host201  voter    rack3  NO   NO           0          -  0.7.0    -     peer201
+    host202  learner  rack3  NO   NO           0          -  0.7.0    -     peer202
+    host203  learner  rack3  NO   NO           0          -  0.7.0    -     peer203
+    host204  learner  rack3  NO   NO           0          -  0.7.0    -     peer204
+    host205  learner  rack3  NO   NO           0          -  0.7.0    -     peer205
+    host206  learner  rack3  NO   NO           0          -  0.7.0    -     peer206
+    host207  learner  rack3  NO   NO           0          -  0.7.0    -     peer207
+    host208  learner  rack3  NO   NO           0          -  0.7.0    -     peer208
+    host209  learner  rack3  NO   NO           0          -  0.7.0    -     peer209
+    host210  learner  rack3  NO   NO           0          -  0.7.0    -     peer210
+    host211  learner  rack3  NO   NO           0          -  0.7.0    -     peer211
     283 more learners: archipelago cluster status --all
 
     ZONE   NODES   UP  VOTERS  VOLUMES  CLIENTS

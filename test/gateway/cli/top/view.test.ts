@@ -1,8 +1,8 @@
 /** The layout of `archipelago top`. `test/e2e/volumes/load.long.test.ts` runs the command on a terminal. */
 import { expect, it } from 'vitest';
-import type { LoadView, Rates } from '../../../../src/api/admin.ts';
+import type { Rates } from '../../../../src/api/admin.ts';
 import { LOAD_ORDERS } from '../../../../src/api/load.ts';
-import { loadLines } from '../../../../src/gateway/cli/top/view.ts';
+import { loadLines, type TopView } from '../../../../src/gateway/cli/top/view.ts';
 import { width } from '../../../../src/terminal/text.ts';
 
 const BUSY: Rates = {
@@ -17,7 +17,7 @@ const BUSY: Rates = {
   p99Ms: 1250,
 };
 
-function viewOf(names: readonly string[], nodes = 1, missing: string[] = []): LoadView {
+function viewOf(names: readonly string[], nodes = 1, missing: string[] = []): TopView {
   return {
     time: '2026-01-31T12:00:00.000Z',
     intervalMs: 1000,
@@ -25,6 +25,7 @@ function viewOf(names: readonly string[], nodes = 1, missing: string[] = []): Lo
     nodes: Array.from({ length: nodes }, (_, at) => ({ ...BUSY, name: `n${at + 1}`, readIops: at })),
     volumes: names.map((name, at) => ({ ...BUSY, id: String(at), name, owner: at === 0 ? 'n1' : null, clients: 2 })),
     missing,
+    objects: { ...objectsOf([]), nodes: [], missing: [] },
   };
 }
 

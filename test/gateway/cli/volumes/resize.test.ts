@@ -1,8 +1,6 @@
 /** `volume resize --size +SIZE` on simulated nodes: it grows a volume once, or reports that it has not. */
 import { expect, test } from 'vitest';
 import type { AdminRequest } from '../../../../src/api/client/client.ts';
-import { SCHEMA_HINT } from '../../../../src/api/operation.ts';
-import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { growBy } from '../../../../src/gateway/cli/volumes/resize.ts';
 import { MIB } from '../../../registry/harness.ts';
 import { DISK, newSlowCluster, type SlowCluster } from '../../../services/slow-cluster.ts';
@@ -11,7 +9,7 @@ const grow = (api: AdminRequest) => growBy(api, 'disk', { size: '+2M' }).catch((
 const mibOf = ({ registry }: SlowCluster) => registry.recordById(DISK)!.sizeBytes / MIB;
 
 async function startHeld() {
-  const cluster = await newSlowCluster(5);
+  const cluster = await newSlowCluster();
   await cluster.moveTo('n1');
   const holding = cluster.hold('call resize');
   const result = grow(cluster.start);
@@ -42,22 +40,11 @@ test('is repeated after a change that leaves the size alone', async () => {
 });
 
 test('names the size for a safe retry after a timeout', async () => {
-  const cluster = await newSlowCluster(5);
+  const cluster = await newSlowCluster();
   await cluster.moveTo('n1');
   cluster.failures.set('n1', 'timeout');
   expect(await grow(cluster.api)).toMatchObject({
     code: 'timeout',
     hint: expect.stringContaining(`--size ${10 * MIB}`),
   });
-});
-
-test('is refused where the condition cannot be enforced', async () => {
-  const cluster = await newSlowCluster(4);
-  expect(await grow(cluster.api)).toMatchObject({ message: expect.stringContaining('needs feature level 5') });
-  const olderNode: AdminRequest = (id, ...rest) =>
-    id === 'resizeVolume'
-      ? Promise.reject(new ArchipelagoError('invalid-argument', 'unknown key', { hint: SCHEMA_HINT }))
-      : cluster.api(id, ...rest);
-  expect(await grow(olderNode)).toMatchObject({ code: 'conflict', hint: `give the new size: --size ${10 * MIB}` });
-  expect(mibOf(cluster)).toBe(8);
 });

@@ -3,7 +3,6 @@
 import type { HealthCode } from '../../../../api/health/codes.ts';
 import type { HealthFinding } from '../../../../api/health/health.ts';
 import { parseDuration } from '../../../../api/text/quantities.ts';
-import type { FEATURES } from '../../../../base/index.ts';
 import { Button } from '../../../web/components/button.tsx';
 import { FormDialog, type FormValues, showDialog } from '../../../web/components/dialog.tsx';
 import { Field } from '../../../web/components/form.tsx';
@@ -14,9 +13,6 @@ import { api } from '../api.ts';
 import { pageOfAffected, titleOf } from '../health.ts';
 import { can } from '../session.ts';
 import { cluster } from '../stream.ts';
-
-/** A browser cannot load `base`. */
-const MUTE_LEVEL: typeof FEATURES.healthMutes = 5;
 
 const SEVERITIES = {
   critical: ['danger', 'Critical'],
@@ -83,9 +79,8 @@ export function WithCommands({ text }: { text: string }) {
 
 function MuteButton({ finding }: { finding: HealthFinding }) {
   const { code, severity, mutedUntil } = finding;
-  const { quorum = false, level = 0 } = cluster.value ?? {};
   const isMuted = mutedUntil !== undefined;
-  if (!can('muteFinding') || !quorum || level < MUTE_LEVEL || (severity === 'note' && !isMuted)) return null;
+  if (!can('muteFinding') || !cluster.value?.quorum || (severity === 'note' && !isMuted)) return null;
   const text = isMuted ? 'Unmute' : 'Mute';
   return (
     <Button small label={`${text} ${code}`} onClick={() => (isMuted ? unmute(code) : showMute(code))}>

@@ -20,7 +20,7 @@ export function meanLatencyMs({ readIops, writeIops, readLatencyMs, writeLatency
   return iops === 0 ? null : (readIops * (readLatencyMs ?? 0) + writeIops * (writeLatencyMs ?? 0)) / iops;
 }
 
-/** Returns the nodes' record of the last hour, or null if the node is too old to have one. */
+/** Returns the nodes' record of the last hour, or null if the volume was removed. */
 async function fetchRecord(volumeId: string | undefined, signal: AbortSignal) {
   // The last sample ends now. The node's clock may differ from the browser's.
   const endMs = nowMs();

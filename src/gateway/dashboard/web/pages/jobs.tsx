@@ -127,7 +127,7 @@ function MissingNodes() {
         </Button>
       }
     >
-      The jobs of {formatList(missing)} are unknown: no response, or an older version. A node's jobs end when it stops.
+      The jobs of {formatList(missing)} are unknown: no response. A node's jobs end when it stops.
     </Notice>
   );
 }

@@ -118,13 +118,11 @@ function StoreCard({ store }: { store: StoreUsageView }) {
     store.trashBytes > 0 && ['Trash', formatBytes(store.trashBytes), 'emptying it frees this'],
     ['Unreferenced', formatBytes(store.unreferencedBytes), 'garbage collection frees it'],
   ];
-  const ownBytes = totalBytes + (reserveBytes ?? 0);
+  const ownBytes = totalBytes + reserveBytes;
   const otherBytes = Math.max(0, usedBytes - ownBytes);
   const reserve = reserveBytes
     ? `, including a reserve of ${formatBytes(reserveBytes)} for failovers and removals on a full store`
     : '';
-  // A node before version 0.5.0 does not measure its reserve.
-  const others = reserveBytes === undefined ? "The cluster's reserve, overhead" : 'Overhead';
   const capacityBytes = availableBytes === null ? null : ownBytes + otherBytes + availableBytes;
   const collect = can('collect') && store.unreferencedBytes > 0 && accuracy !== 'upper-bound';
   return (
@@ -150,7 +148,7 @@ function StoreCard({ store }: { store: StoreUsageView }) {
           />
           <p class="muted small">
             This cluster uses {formatPercent(ownBytes / capacityBytes)} of {formatBytes(capacityBytes)}
-            {reserve}. {others} and all else in the same file system or pools take {formatBytes(otherBytes)}.{' '}
+            {reserve}. Overhead and all else in the same file system or pools take {formatBytes(otherBytes)}.{' '}
             {formatBytes(availableBytes)} is free.
           </p>
         </>

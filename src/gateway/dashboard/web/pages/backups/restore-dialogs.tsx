@@ -20,9 +20,6 @@ const ACCOUNT_SCOPES: FieldOption[] = [
   ['object', 'An object'],
 ];
 
-/** An unchecked box is left out of the request, because a node before 0.5.0 refuses its field. */
-const flagOf = (value: string | undefined) => (value ? true : undefined);
-
 export function showRestore(source: Source, backup: BackupView): void {
   const submit = (values: FormValues) => restoreVolume(source, backup.id, values);
   showDialog(
@@ -174,9 +171,9 @@ function SiteOptions({ hasVersion = false }: { hasVersion?: boolean }) {
 function volumeOptionsOf({ account, withSettings, withAccess, acceptLoss }: FormValues) {
   return {
     account: account?.trim() || undefined,
-    withSettings: flagOf(withSettings),
-    withAccess: flagOf(withAccess),
-    acceptLoss: flagOf(acceptLoss),
+    withSettings: Boolean(withSettings),
+    withAccess: Boolean(withAccess),
+    acceptLoss: Boolean(acceptLoss),
   };
 }
 
@@ -198,7 +195,7 @@ async function restoreOfAccount(source: Source, run: RunView | undefined, values
     ...(bucket === undefined ? { account } : { path: parent + (object ?? bucket) }),
     newPath: name ? parent + name : undefined,
     versionId: versionId?.trim() || undefined,
-    recursive: flagOf(folder),
+    recursive: Boolean(folder),
   };
   await startSiteRestore(selection, run, account, values);
 }
@@ -214,9 +211,9 @@ async function startSiteRestore(
     run: run?.id,
     cluster: run?.clusterId,
     reuse: reuse ? [account] : undefined,
-    withAccess: flagOf(withAccess),
-    acceptLoss: flagOf(acceptLoss),
-    dryRun: flagOf(dryRun),
+    withAccess: Boolean(withAccess),
+    acceptLoss: Boolean(acceptLoss),
+    dryRun: Boolean(dryRun),
   };
   showJob(await startJob('restoreSite', { body }));
 }

@@ -10,14 +10,13 @@ import { type Outcome, warningFact } from './outcome.ts';
 /** The download has all of them. */
 const MAX_NAMED = 20;
 
-/** A node before 0.5.0 sends only the fields of a volume. */
 export function describeVolumeRestore(volumes: readonly RestoredVolume[]): Outcome {
-  const omitted = [...new Set(volumes.flatMap(({ omitted = [] }) => omitted))];
+  const omitted = [...new Set(volumes.flatMap(({ omitted }) => omitted))];
   return {
     facts: [
       ...volumes.map(({ id, name }): Fact => ['Volume', <Name text={name} href={`#/volumes/${id}`} />]),
       omitted.length > 0 && ['Left out', omitted.join(', ')],
-      ...[...new Set(volumes.flatMap(({ warnings = [] }) => warnings))].map(warningFact),
+      ...[...new Set(volumes.flatMap(({ warnings }) => warnings))].map(warningFact),
     ],
     problems: volumes.flatMap(lostRangesOf),
     advice: 'These ranges read as zeros. Check the file system before you use the volume.',

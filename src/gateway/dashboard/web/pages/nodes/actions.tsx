@@ -5,11 +5,11 @@ import { api } from '../../api.ts';
 import { Checkbox, confirmAction, FormDialog, type FormValues, Notice, showDialog, toast } from '../../ui.ts';
 
 /** A node that is down can only enter maintenance. */
-export function confirmDrain({ name, up, volumes, drained }: NodeView, hasMaintenance: boolean): void {
+export function confirmDrain({ name, up, volumes, drained }: NodeView): void {
   const mustLast = !up || drained === 'maintenance';
   const submit = async (values: FormValues) => {
     const maintenance = mustLast || 'maintenance' in values;
-    await api('drainNode', { body: { node: name, ...(maintenance && { maintenance }) } });
+    await api('drainNode', { body: { node: name, maintenance } });
     toast(maintenance ? `${name} is in maintenance.` : `Drained ${name}.`);
   };
   const title = up ? `Drain ${name}?` : `Start the maintenance of ${name}?`;
@@ -25,9 +25,7 @@ export function confirmDrain({ name, up, volumes, drained }: NodeView, hasMainte
         It avoids the leadership, and is the last choice for volumes, until {mustLast ? '' : 'it restarts or '}you
         resume it.
       </p>
-      {hasMaintenance && !mustLast && (
-        <Checkbox name="maintenance" label="Maintenance" hint="The node stays drained through restarts." />
-      )}
+      {!mustLast && <Checkbox name="maintenance" label="Maintenance" hint="The node stays drained through restarts." />}
     </FormDialog>,
   );
 }

@@ -1,6 +1,5 @@
 /** The tables of the nodes. Only `Performance` is rendered again with each load sample. */
 import type { ClusterView, NodeDiagnostics, NodeView, Rates } from '../../../../../api/admin.ts';
-import type { FEATURES } from '../../../../../base/index.ts';
 import { formatCount, formatLatency, formatList, formatRate, formatThroughput } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
@@ -10,8 +9,6 @@ import { Badge, Card, type Column, Menu, Name, Table } from '../../ui.ts';
 import { confirmDrain, confirmRemove, confirmTransfer, resume } from './actions.tsx';
 import { NodeHost, NodeState } from './state.tsx';
 
-/** A browser cannot load `base`. */
-const MAINTENANCE_LEVEL: typeof FEATURES.maintenance = 5;
 const DIAGNOSTICS_EVERY_MS = 5000;
 /** Each request calls all nodes, so a large cluster is measured less often. */
 const DIAGNOSTICS_MS_PER_NODE = 100;
@@ -43,13 +40,12 @@ export function Members({ view, rows }: TableProps) {
   const clients = ({ clients }: NodeView) =>
     clients ? `${formatCount(clients.attached)} of ${formatCount(clients.limit)}` : '–';
   const hasPeers = view.nodes.length > 1;
-  const hasMaintenance = view.level >= MAINTENANCE_LEVEL;
   const actions = (node: NodeView) => {
     const mayLead = node.up && node.role === 'voter' && node.name !== leader && !node.drained;
-    const mayDrain = hasPeers && can('drainNode') && (node.up || (hasMaintenance && node.drained !== 'maintenance'));
+    const mayDrain = hasPeers && can('drainNode') && (node.up || node.drained !== 'maintenance');
     const items = [
       node.drained !== undefined && can('resumeNode') && { text: 'Resume', onClick: () => resume(node) },
-      mayDrain && { text: node.up ? 'Drain' : 'Start maintenance', onClick: () => confirmDrain(node, hasMaintenance) },
+      mayDrain && { text: node.up ? 'Drain' : 'Start maintenance', onClick: () => confirmDrain(node) },
       mayLead && can('transferLeader') && { text: 'Make leader', onClick: () => confirmTransfer(node) },
       hasPeers && can('removeNode') && { text: 'Remove', danger: true, onClick: () => confirmRemove(node) },
     ];

@@ -44,7 +44,7 @@ const BUCKET_COLUMNS: Column<Required<ObjectLoadView>['buckets'][number]>[] = [
   ...RATE_COLUMNS,
 ];
 
-/** Only a running gateway of version 0.6.0 or later reports `lastMinute`, and its traffic. */
+/** Only a running gateway reports `lastMinute`, and its traffic. */
 export function ObjectTraffic() {
   return cluster.value?.nodes.some(({ probes }) => probes?.gateway.lastMinute !== undefined) ? <Cards /> : null;
 }

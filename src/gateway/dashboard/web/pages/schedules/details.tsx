@@ -1,17 +1,17 @@
 /** The dialog with all settings of a schedule, its next runs and the span that it keeps. */
-import type { ScheduleDetails } from '../../../../../api/admin.ts';
+import type { ScheduleDetails, ScheduleView } from '../../../../../api/admin.ts';
 import { describeInterval, describeRetention, describeSpan } from '../../../../../api/text/schedules.ts';
 import { formatBytes, formatThroughput, plural, sentence } from '../../../../web/format.ts';
 import { labelLines } from '../../../../web/texts.ts';
 import { Dialog, type Fact, Facts, Name, Notice, showDialog, Time } from '../../ui.ts';
 
-export function selectionText({ all, labels, groupBy }: ScheduleDetails): string {
+export function selectionText({ all, labels, groupBy }: ScheduleView): string {
   return (all ? 'All volumes' : labelLines(labels).join(', ')) + (groupBy ? `, grouped by ${groupBy}` : '');
 }
 
 export function showDetails(schedule: ScheduleDetails, notes: readonly string[] = []): void {
-  const { name, cron, timeZone, forecast, paused, nextRunAt, supersededBy } = schedule;
-  const nextRuns = (forecast?.nextRuns ?? [nextRunAt]).map((time) => (
+  const { name, cron, timeZone, forecast, paused, supersededBy } = schedule;
+  const nextRuns = forecast.nextRuns.map((time) => (
     <div>
       <Time exact value={time} />
     </div>
@@ -32,11 +32,11 @@ export function showDetails(schedule: ScheduleDetails, notes: readonly string[] 
         items={[
           ['Covers', <Name wrap text={selectionText(schedule)} />],
           ['Cron', <Name wrap text={`${cron} (${timeZone ?? 'UTC'})`} />],
-          forecast !== undefined && ['Runs', describeInterval(forecast)],
+          ['Runs', describeInterval(forecast)],
           ['Next runs (your time)', paused ? 'None while paused' : nextRuns],
           supersededBy !== undefined && ['Superseded by', <Name wrap text={`Cluster ${supersededBy.clusterId}`} />],
           ['Keeps', describeRetention(schedule)],
-          forecast !== undefined && ['Span kept', describeSpan(forecast)],
+          ['Span kept', describeSpan(forecast)],
           ...backupFacts(schedule),
         ]}
       />

@@ -72,7 +72,7 @@ export function showEdit(schedule: ScheduleView): void {
 }
 
 function forecastText({ forecast }: ScheduleDetails): string {
-  return forecast ? ` It runs ${describeInterval(forecast)}, and keeps ${describeSpan(forecast)}.` : '';
+  return ` It runs ${describeInterval(forecast)}, and keeps ${describeSpan(forecast)}.`;
 }
 
 /** Returns the chosen file in base64. */

@@ -34,8 +34,8 @@ export function valuesOf(schedule: ScheduleView): Values {
 }
 
 /**
- * Returns only what the user has edited. The request then undoes no change by another client, and a node before 0.5.0
- * accepts it. An empty field clears its setting.
+ * Returns only what the user has edited, so that the request undoes no change by another client. An empty field clears
+ * its setting.
  */
 export function changesOf(values: Values, initial: Values): ScheduleUpdate {
   const isEdited = (name: string) => name in values && values[name] !== (initial[name] ?? '');

@@ -161,8 +161,7 @@ function actions(schedule: ScheduleView) {
     );
   const canRun = runningSince === null && !paused;
   const repeat = () => api('runSchedule', { name, query: { failed: true } });
-  // A node before 0.5.0 omits `paused`, and can neither pause a schedule nor repeat a run.
-  const canRepeat = canRun && paused === false && Boolean(schedule.lastRun?.failures.length);
+  const canRepeat = canRun && Boolean(schedule.lastRun?.failures.length);
   return (
     <Menu
       small
@@ -172,8 +171,9 @@ function actions(schedule: ScheduleView) {
         canRun && { text: 'Run now', onClick: () => confirmRun(schedule) },
         canRepeat && { text: 'Repeat what failed', onClick: repeat },
         { text: 'Edit', onClick: () => showEdit(schedule) },
-        paused === false && { text: 'Pause', onClick: () => confirmPause(schedule) },
-        paused === true && { text: 'Resume', onClick: () => confirmResumption(schedule) },
+        paused
+          ? { text: 'Resume', onClick: () => confirmResumption(schedule) }
+          : { text: 'Pause', onClick: () => confirmPause(schedule) },
         { text: 'Remove', danger: true, onClick: () => confirmRemoval(schedule) },
       ]}
     />

@@ -168,7 +168,7 @@ export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
   ];
   const uncounted = uncountedText(volume);
   const none = uncounted ? 'No known clients' : 'No clients';
-  // Below feature level 3, nodes count their clients but do not list them.
+  // The count and the list come from separate calls, so they may differ.
   const empty = (
     <Empty title={clients === 0 ? none : plural(clients, 'client')}>
       {clients === 0 && !uncounted && 'Attach one with a snippet under Connect.'}

@@ -1,6 +1,5 @@
 /** The snippets that attach a volume to QEMU, to libvirt or to a host, or export it. */
 import { useSignal } from '@preact/signals';
-import type { FEATURES } from '../../../../../base/index.ts';
 import { isSnippetName, shellWord } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
@@ -18,16 +17,13 @@ const USES = {
 
 type Use = keyof typeof USES;
 
-const GUEST_EXPORT_LEVEL: typeof FEATURES.guestExports = 7;
-
 interface SnippetRequest {
   volume: Target;
   /** The name, or the id as `id:42`. */
   name: string;
   use: Use;
   node: string | undefined;
-  /** An older node would refuse the parameter, even if it is false. */
-  guest: true | undefined;
+  guest: boolean;
 }
 
 async function snippetFor({ volume, name, use, node, guest }: SnippetRequest, signal: AbortSignal): Promise<string> {
@@ -49,9 +45,8 @@ export function ConnectCard({ volume, owner }: { volume: Target; owner: string |
   const node = [chosenNode.value, owner].find((name) => name !== undefined && nodes.includes(name)) ?? nodes[0];
   const needsId = !isSnippetName(volume.name);
   const name = needsId || prefersId.value ? `id:${volume.id}` : volume.name;
-  const offersGuest =
-    (use.value === 'qemu' || use.value === 'libvirt') && (cluster.value?.level ?? 0) >= GUEST_EXPORT_LEVEL;
-  const guest = (offersGuest && (choseGuest.value ?? use.value === 'qemu')) || undefined;
+  const offersGuest = use.value === 'qemu' || use.value === 'libvirt';
+  const guest = offersGuest && (choseGuest.value ?? use.value === 'qemu');
   const request = { volume, name, use: use.value, node, guest };
   const snippet = useResource((signal) => snippetFor(request, signal), [name, use.value, node, guest]);
   const [, label, hint] = USES[use.value];

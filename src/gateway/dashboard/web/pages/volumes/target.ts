@@ -17,7 +17,7 @@ export const childrenLink = ({ id, kind }: Target) =>
 /** Readers get a redacted path, and may not filter by it. */
 export const imageLink = (image: string) => (hasRole('operator') ? listLink({ image }) : undefined);
 
-/** Returns the reference for a change. Below feature level 3, a volume could take the name `id:42`, which then wins. */
+/** Returns the reference for a change. A volume that was stored before 0.3.0 may have the name `id:42`, which wins. */
 export async function addressOf({ id }: Pick<Target, 'id'>): Promise<string> {
   const address = `id:${id}`;
   const matches = await api('listVolumes', { query: { search: address, fields: 'id,name' } });
