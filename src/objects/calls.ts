@@ -242,7 +242,7 @@ export interface ObjectChange extends ObjectKey, Pick<Commit, 'writer'> {
   readonly conditions: Conditions;
 }
 
-export interface ObjectRemoval extends ObjectKey {
+interface ObjectRemoval extends ObjectKey {
   readonly deletion?: DeletionLabel;
   readonly conditions: Conditions;
 }

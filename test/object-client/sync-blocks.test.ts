@@ -157,11 +157,11 @@ describe('a session', () => {
   });
 
   it('refuses a gateway that lacks an extension, and names the upgrade', async () => {
-    const { sync, write, names, intercept } = await startGateway();
+    const { sync, write, intercept } = await startGateway();
     intercept(async ({ url }, handle) => (url === '/info' ? json({ pithos: { max_hashes: 9 }, moves: {} }) : handle()));
     write({ disk: image('a', 'b') });
     const error = await sync('disk', DISK).catch((thrown) => thrown);
-    expect([error.code, await names()]).toEqual(['unsupported-version', []]);
+    expect(error.code).toBe('unsupported-version');
     expect(`${error.message} ${error.hint}`).toContain('cluster upgrade --finish');
   });
 

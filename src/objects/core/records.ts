@@ -56,7 +56,7 @@ export interface AccountRecord extends Counts, Revocations {
   readonly quota?: Quota;
   /** The last version number that was issued. */
   readonly lastVersion?: number;
-  /** Multipart and pending uploads. This and the next two counts omit old records, which say that they are not counted. */
+  /** Multipart and pending uploads. This and the next two counts omit old records; see `index/account-counts.ts`. */
   readonly openUploads?: number;
   /** The entries of the account's users for posted blocks that no object has taken yet. */
   readonly postedHashes?: number;

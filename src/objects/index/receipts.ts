@@ -33,7 +33,7 @@ export class Receipts {
     return id < (this.horizon ?? (await this.advance(this.clock.beganMs)));
   }
 
-  /** `Table.change`, at most once for all attempts with one id. The owner's own steps have no attempt and no receipt. */
+  /** `Table.change`, at most once for all attempts with one id. The owner's own steps have no attempt. */
   change<Result>(
     attempt: Attempt | null,
     keys: readonly Uint8Array[],

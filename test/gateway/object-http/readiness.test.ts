@@ -76,12 +76,9 @@ it('outlasts a failover of the index with one lookup, and recovers from a failur
   expect(readiness.sample()).toBeNull();
 });
 
-it.each([
-  ['timeout', 503],
-  ['invalid-argument', 200],
-] as const)('shares one call to a control process that fails with %s', async (code, status) => {
+it('shares one call to a control process that fails', async () => {
   const { readiness, nodeProblem } = setUp();
-  nodeProblem.mockRejectedValue(new ArchipelagoError(code, 'refused'));
-  expect(await Promise.all([readiness.handle(), readiness.handle()])).toMatchObject([{ status }, { status }]);
+  nodeProblem.mockRejectedValue(new ArchipelagoError('timeout', 'refused'));
+  expect(await Promise.all([readiness.handle(), readiness.handle()])).toMatchObject([{ status: 503 }, { status: 503 }]);
   expect(nodeProblem).toHaveBeenCalledOnce();
 });

@@ -1,6 +1,8 @@
 /** The response for a new user has the URLs of the object gateway, which the first user starts. */
+
 import { expect, it } from 'vitest';
 import type { GatewayProbe } from '../../../src/api/probes.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { newSlowCluster } from '../slow-cluster.ts';
 
 it.each([
@@ -8,7 +10,7 @@ it.each([
   [{ state: 'cannot-listen', error: 'port in use' }, [expect.stringContaining('n2 does not respond: port in use')]],
 ])('has the key, and a warning unless the started gateway serves: %j', async (started, warnings) => {
   const probe = { state: 'starting', servingProcesses: 0 } as GatewayProbe;
-  const { api } = await newSlowCluster(5, {
+  const { api } = await newSlowCluster(LATEST_LEVEL, {
     gatewayStarted: async () => void Object.assign(probe, started),
     gatewayProbe: () => probe,
     files: (async () => ({ account: null })) as never,

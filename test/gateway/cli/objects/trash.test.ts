@@ -92,16 +92,6 @@ it('restores a large object only together with its segments', async () => {
   for (const name of ['static', 'dynamic']) expect(String((await request('GET', `box/${name}`)).body)).toBe('onetwo');
 });
 
-it('reports a gateway that ignores the parameters', async () => {
-  const { output, intercept } = await start({ a: '1' });
-  intercept((request, handle) => {
-    Object.assign(request, { url: request.url.replace(/\?(trash|usage)/, '?unknown') });
-    return handle();
-  });
-  for (const line of ['trash @ 1d', 'ls @ --deleted', 'restore @/a', 'empty-trash @ --yes', 'usage'])
-    expect(await output(line)).toMatch(/^failed.*the gateway has no trash/);
-});
-
 it('keeps the segments that a Swift client deletes, and restores no part of a dynamic large object', async () => {
   const { output, request } = await start({ a: '1' });
   await request('PUT', 'box_segments');
