@@ -98,7 +98,7 @@ export interface JoinOptions extends Partial<ServiceOptions>, PlacementOptions {
 export interface StartOptions {
   /** Wait for the node's front (its NBD connection holder). */
   front: boolean;
-  /** A new cluster stays at feature level 1. */
+  /** A new cluster stays at the lowest feature level at which a node serves. */
   keepLevel: boolean;
   /** Delays or anticipates the stop that a signal requests. Resolves to its cause. */
   whenToStop?: (signal: Promise<string>) => Promise<string>;

@@ -212,7 +212,8 @@ it.each(['create d --size 1G --label', 'clone s d --label', 'snapshot a d --labe
 );
 
 it('schedule info names the volumes that have all labels', async () => {
-  const times = { createdAt: '', nextRunAt: '', runningSince: null, lastRun: null };
+  const forecast = { nextRuns: [], minIntervalMs: 3_600_000, maxIntervalMs: 3_600_000, keptSpanMs: 3_600_000 };
+  const times = { createdAt: '', nextRunAt: '', runningSince: null, lastRun: null, forecast };
   overrides = { scheduleInfo: () => ({ name: 'hourly', labels: { env: 'test', team: 'web' }, ...times }) };
   expect((await run('schedule info hourly')).stdout).toMatch(/^volumes: +c$/m);
 });

@@ -21,7 +21,7 @@ it.each<[string, Partial<ClusterView>]>([
   ['error node', clusterOf([{}, {}, { lease: false }])],
   ['error file-limits', clusterOf([{ clients: { attached: 9, limit: 9 } }])],
   ['warning zones', clusterOf([{ zone: 'a' }, { zone: 'a' }, { zone: 'b' }])],
-  ['warning versions, note versions', clusterOf([{}, {}, { version: '0.4.0' }])],
+  ['warning versions', clusterOf([{}, {}, { version: '0.7.0' }])],
   ['warning space', { store: { ...store, usedBytes: 99, availableBytes: 1 } }],
   ['error space', { store: { ...store, availableBytes: 0 } }],
   ['error store', clusterOf([{ probes: { ...PROBES, store: { ...PROBES.store, state: 'unresponsive' } } }])],
