@@ -93,7 +93,7 @@ export const OBJECT_GATEWAY = {
     /** A GC cycle has ended on some node. */
     collected: method<None>(ESSENTIAL),
     /** The whole damage record. Any block may have been healed since the previous notice. */
-    damageEntries: method<{ entries: DamageEntry[] | null }>(ESSENTIAL),
+    damageEntries: method<{ entries: DamageEntry[] }>(ESSENTIAL),
     damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
     /** Responds once the owner of the object index has all generations that no upload is using. */
     releaseGenerations: method<None>({ timeoutMs: 1000, idempotent: true }),

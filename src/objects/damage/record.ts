@@ -35,10 +35,10 @@ export class DamageRecord {
   }
 
   /** `entries` is the result of `Registry.damageEntries`. */
-  replace(entries: readonly DamageEntry[] | null): void {
-    this.isLoaded = entries !== null;
+  replace(entries: readonly DamageEntry[]): void {
+    this.isLoaded = true;
     for (const entry of this.entries.values()) this.update(entry, true);
-    for (const entry of entries ?? []) this.update(entry, false);
+    for (const entry of entries) this.update(entry, false);
   }
 
   update(entry: DamageEntry, isDropped: boolean): void {

@@ -34,7 +34,7 @@ export interface ScrubOptions extends VerifierOptions {
   /** Returns some volumes and snapshots, also hidden ones, with ids from `from` on, ascending; none after the last. */
   readonly volumes: (from: VolumeId) => Promise<readonly VolumeRecord[]>;
   /** See `Registry.damageEntries`. */
-  readonly damageEntries: () => Promise<readonly DamageEntry[] | null>;
+  readonly damageEntries: () => Promise<readonly DamageEntry[]>;
   /** Called after each block. A new run that starts from this progress continues the work. */
   readonly report: (progress: ScrubProgress) => void;
   /** Whether the findings of this run have volume ids. An old, unfinished run has none. */

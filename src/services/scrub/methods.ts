@@ -9,7 +9,7 @@ import type { None } from '../../rpc/index.ts';
 const SCRUB_PARENT = {
   /** See `ScrubOptions.volumes`. */
   volumes: jobMethod<{ from: VolumeId }, readonly VolumeRecord[]>(),
-  damageEntries: jobMethod<None, DamageEntry[] | null>(),
+  damageEntries: jobMethod<None, DamageEntry[]>(),
   changeDamage: jobMethod<DamageCommand, readonly DamageEntry[]>(),
   scrubbed: jobMethod<ScrubProgress>(),
 };

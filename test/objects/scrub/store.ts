@@ -55,7 +55,7 @@ export class StoreFixture {
     this.index = this.world.objects;
     this.harness.startNode('n1');
     this.harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
-    this.damageRecord.replace(this.registry.damageEntries());
+    this.damageRecord.replace(this.registry.damageEntries() ?? []);
     this.registry.onChange((change) => {
       if (change.kind === 'damage') this.damageRecord.update(change.entry, change.isDropped);
     });
@@ -164,7 +164,7 @@ export class StoreFixture {
       pageCache: new PageCache(),
       index,
       healer: new Healer({ blockStore, index, damage: this.damageRecord }),
-      damageEntries: async () => this.registry.damageEntries(),
+      damageEntries: async () => this.registry.damageEntries() ?? [],
       volumes: async (first) => this.records.filter(({ id }) => id >= first).slice(0, 2),
       expectStore: async () => undefined,
       report: () => undefined,
