@@ -2,20 +2,14 @@
 import { existsSync, globSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { expect, it } from 'vitest';
+import { anchorOf } from './anchors.ts';
 
 const PAGES = globSync(['*.md', 'docs/**/*.md']);
 const SOURCES = globSync(['{src,bin,scripts,bench,chaos,debian,deploy,systemd}/**', 'test/**/*.ts', '{.,docs}/*.yml']);
 
-/** Derives anchors from headings as GitHub does. */
 function anchorsOf(page: string): string[] {
   const headings = readFileSync(page, 'utf8').matchAll(/^#+ (.+)$/gm);
-  return Array.from(headings, ([, heading = '']) =>
-    heading
-      .replaceAll(/\]\([^)]*\)/g, '')
-      .toLowerCase()
-      .replaceAll(/[^\p{L}\p{N}_\- ]/gu, '')
-      .replaceAll(' ', '-'),
-  );
+  return Array.from(headings, ([, heading = '']) => anchorOf(heading));
 }
 
 function resolves(target: string, anchor: string | undefined): boolean {
