@@ -131,7 +131,7 @@ async function checkNodes(
 /** The node's own finding is more reliable, because only the node has its environment. */
 const reports = (nodes: readonly ContactedNode[], wanted: string, node: string): boolean =>
   nodes
-    .flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : (contact.view.health?.findings ?? [])))
+    .flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : contact.view.health.findings))
     .some(({ code, affected }) => code === wanted && affected.some(({ name }) => name === node));
 
 /** A node that is down, lacks a quorum or runs another version has its own finding. */
@@ -162,9 +162,7 @@ async function checkCluster(
 ): Promise<Finding[]> {
   const contacts = nodes.flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : contact));
   const rank = ({ view, diagnostics }: Contact) =>
-    4 * Number(view.quorum) +
-    2 * Number(view.health !== undefined) +
-    Number(!(diagnostics instanceof ArchipelagoError));
+    2 * Number(view.quorum) + Number(!(diagnostics instanceof ArchipelagoError));
   const [best] = contacts.toSorted((a, b) => rank(b) - rank(a));
   if (best === undefined) {
     const subject = "Quorum, versions, clocks, file limits, log disks and the cluster's health";
@@ -182,18 +180,6 @@ async function checkCluster(
   const local = nodes.flatMap(({ name }) => name ?? []);
   const { health } = view;
   const versions = checkInstalledVersion(view, local, version, remedies);
-  if (health === undefined) {
-    const remedy = 'Upgrade it one version at a time, or run the `doctor` of its version.';
-    return [
-      ...versions,
-      unchecked(
-        'node',
-        "Quorum, clocks, file limits, log disks and the cluster's health",
-        'The node is older than version 0.5.0.',
-        remedy,
-      ),
-    ];
-  }
   const isGcReported = health.findings.some(
     ({ code, affected }) => code === 'worker-stalled' && affected.some(({ name }) => name === 'gc'),
   );
@@ -201,7 +187,7 @@ async function checkCluster(
   const gc = watchesGc ? await attempt('gc', 'Garbage collection', () => watchGcCycle(request, clock, remedies)) : [];
   return [
     ...versions,
-    ...presentHealth({ ...view, health }, await reported, remedies),
+    ...presentHealth(view, await reported, remedies),
     ...checkHostLoss(view.nodes, members, local, remedies),
     ...checkMeasurements(best, remedies),
     ...gc,

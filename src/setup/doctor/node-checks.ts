@@ -15,7 +15,8 @@ const RESPONSE_TIMEOUT_MS = 10_000;
 
 export interface Contact {
   readonly request: AdminRequest;
-  readonly view: ClusterView;
+  /** The response of the admin API always includes the assessment. */
+  readonly view: ClusterView & Required<Pick<ClusterView, 'health'>>;
   readonly diagnostics: DiagnosticsView | ArchipelagoError;
 }
 
@@ -30,7 +31,7 @@ export async function contactNode(node: HostNode, clock: Clock): Promise<Contact
   const failure = (cause: unknown) => ArchipelagoError.from(cause, `a request to ${node.socket}`);
   const configured = configOf(node)?.name ?? null;
   try {
-    const view = await request('clusterStatus');
+    const view = (await request('clusterStatus')) as Contact['view'];
     const diagnostics = await request('diagnostics').catch(failure);
     const name = configured ?? (await request('identity')).name;
     const located =
