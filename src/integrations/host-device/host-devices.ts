@@ -327,7 +327,7 @@ class HelperDevices implements HostDevices {
       export: withoutTrailingSlashes(
         ['device', target.exportName, opening, clusterId, replaced && 'replaced'].join('/'),
       ),
-      ...(clusterId !== undefined && { clusterId }),
+      clusterId,
       ...(opening !== undefined && { opening: String(opening) }),
       ...(standsInFor !== undefined && { standsInFor }),
       // During an upgrade, the pod that starts the helpers may still have version 0.7.0.

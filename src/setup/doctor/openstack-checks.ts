@@ -158,7 +158,7 @@ async function checkApi(
       const finding = `${subject} has archipelago_image_locations, but its token lacks --publish.`;
       findings.push(warning(CHECK, finding, 'Cinder copies each volume that becomes an image.', create));
     }
-    if (bucket && (await request('diagnostics')).urls?.gateway === null) {
+    if (bucket && (await request('diagnostics')).urls.gateway === null) {
       const finding = `${subject} uses ${address}, whose node has no object gateway.`;
       const remedy = 'Set `listen` in `[objects]` of its node.toml, and restart it. A loopback address is enough.';
       findings.push(error(CHECK, finding, 'Cinder cannot clone images through that node.', remedy));
