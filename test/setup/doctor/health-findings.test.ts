@@ -30,7 +30,7 @@ it.each<[string, Partial<ClusterView>]>([
 });
 
 it('shows a muted finding as a note, with the commands of this installation', () => {
-  expect(present({ level: 4 }, {}, ['upgrade-unfinished'])).toMatchObject([
+  expect(present({ level: 7, latestLevel: 8 }, {}, ['upgrade-unfinished'])).toMatchObject([
     { severity: 'note', remedy: expect.stringContaining('`npx archipelago cluster upgrade --finish`') },
   ]);
 });
