@@ -3,7 +3,9 @@ import { globSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { previousLauncher } from '../../../chaos/process/released.ts';
+import { baseLabelOf } from '../../../src/backup/create/bases.ts';
 import { createBackup } from '../../../src/backup/create/create.ts';
+import { BACKUP_BASE_LABEL } from '../../../src/base/index.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
 import { startCluster } from '../support/cluster.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
@@ -12,7 +14,12 @@ import { unpackRecording } from '../support/recorded.ts';
 it('continues and repairs the backups of version 0.4.0, whose chunk names record no size', async () => {
   const cluster = await unpackRecording('0.4.0', 'backed-up');
   await cluster.up();
-  const { path, hash, write, roundTrip } = backupsAt(cluster.admin('n1'), join(cluster.directory, 'backups'));
+  const backups = backupsAt(cluster.admin('n1'), join(cluster.directory, 'backups'));
+  const { api, path, context, hash, write, roundTrip } = backups;
+  // The label of the base snapshot depends on the path of the target, which has moved.
+  const [base] = await backups.snapshots('disk');
+  const [label, value] = Object.entries(base!.labels).find(([key]) => key.startsWith(BACKUP_BASE_LABEL))!;
+  await api('labelVolume', { name: base!.name, body: { [label]: null, [await baseLabelOf(context.target)]: value } });
   const backup = <Result>(...args: string[]) => cluster.json<Result>('backup', ...args, '--from', path);
   const [first] = await backup<{ id: string }[]>('ls');
   await backup('restore', first!.id, 'first-copy');
