@@ -5,10 +5,9 @@
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
-import { LATEST_LEVEL } from '../../src/registry/index.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL } from '../../src/registry/index.ts';
 import { type BugRow, lineOf, measureBug, TABLE_HEAD } from './bug-table.ts';
 import { FIRST_ENCRYPTED_SEED } from './encryption.ts';
-import { LOWEST_LEVEL } from './levels.ts';
 import { checkRecord, searchSeed } from './recorded-seeds.ts';
 import { NO_TOTALS, type Outcome, type Report, replayCommand, runSeed, type Scenario } from './scenario.ts';
 import { SCENARIOS, scenarioOf } from './scenarios.ts';
@@ -23,7 +22,7 @@ Runs the production code in a deterministic simulation with injected faults, and
   --scenario NAME  ${SCENARIOS.map(({ name }) => name).join(', ')}, or all (default: all, in rotation)
   --seeds N        run N seeds, starting at --seed (default: 1000, unless --seed, --minutes or --bug is given)
   --seed S         the first seed (default: 1); on its own, run only this seed
-  --level L        start at feature level L, from ${LOWEST_LEVEL} on (default: mostly the latest).
+  --level L        start at feature level L, from ${FLOOR_LEVEL} on (default: mostly the latest).
                    Ignored by raft, fleet, the volume and file scenarios, --bases and --record.
   --encrypted      run only the seeds that have an encrypted store: every fifth from ${FIRST_ENCRYPTED_SEED} on
   --minutes M      stop after M minutes
@@ -95,8 +94,8 @@ async function run(): Promise<number> {
     else console.error(`unknown bug ${bug}; see --list-bugs`);
     return 64;
   }
-  if (level !== undefined && !(Number.isInteger(level) && level >= LOWEST_LEVEL && level <= LATEST_LEVEL)) {
-    console.error(`--level must be from ${LOWEST_LEVEL} to ${LATEST_LEVEL}`);
+  if (level !== undefined && !(Number.isInteger(level) && level >= FLOOR_LEVEL && level <= LATEST_LEVEL)) {
+    console.error(`--level must be from ${FLOOR_LEVEL} to ${LATEST_LEVEL}`);
     return 64;
   }
   if (values.record) return await recordSeeds(scenarios, bug);

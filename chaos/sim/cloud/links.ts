@@ -39,9 +39,9 @@ export class ControlLinks {
   private dials(self: string, peer: string): boolean {
     const { control } = this.sim.node(self);
     if (control?.raft === undefined) return false;
-    const { registry, raft } = control;
+    const { raft } = control;
     const { leader, voters } = raft.status();
-    const view = [registry.level, leader, voters];
+    const view = [leader, voters];
     let plan = this.plans.get(self);
     if (plan === undefined || plan.view.some((part, at) => part !== view[at])) {
       plan = { view, choose: planLinks(self, this.sim.setting.names, topologyOf(raft)) };

@@ -1,7 +1,7 @@
 /** A volume that an old release has left in the registry and the store, before the first node of a run starts. */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { decodeResult, encodeCommand } from '../../../src/registry/codec.ts';
-import type { Command, CommandValues } from '../../../src/registry/index.ts';
+import { type Command, type CommandValues, FLOOR_LEVEL } from '../../../src/registry/index.ts';
 import { type OldGenerations, writeOldVolume } from '../../fixtures/old-volume.ts';
 import { BLOCK_BYTES, bytesOf, CELL_BYTES, MAX_BLOCKS, offsetOf, ZEROS } from './cells.ts';
 import { VERSION } from './cluster/config.ts';
@@ -10,7 +10,7 @@ import type { Run } from './run.ts';
 const NODE = 'n1';
 const CREATED_AT = new Date(0).toISOString();
 
-export function addOldVolume(run: Run): Promise<OldGenerations> {
+export async function addOldVolume(run: Run): Promise<OldGenerations> {
   const { cluster, model } = run;
   const commit = <Type extends Command['type']>(command: Extract<Command, { type: Type }>): CommandValues[Type] => {
     const result = decodeResult(command.type as Type, cluster.log.commit(encodeCommand(command)));
@@ -28,7 +28,7 @@ export function addOldVolume(run: Run): Promise<OldGenerations> {
   model.addDisk({ ...disk, id, kind: 'volume', originId: null }, ZEROS);
   const content = model.contentOf({ logId: id });
   const cells = new Map(ZEROS.map((_, cell) => [offsetOf(cell) / CELL_BYTES, cell]));
-  return writeOldVolume({
+  const generations = await writeOldVolume({
     ...{ store: cluster.storeOf(NODE), prng: run.random, id, epoch, generation, blockBytes: BLOCK_BYTES },
     sectors: [...cells.keys()].sort((a, b) => a - b),
     write(sector) {
@@ -45,4 +45,7 @@ export function addOldVolume(run: Run): Promise<OldGenerations> {
       return next;
     },
   });
+  // A real node does this before it serves.
+  commit<'raiseLevel'>({ type: 'raiseLevel', level: FLOOR_LEVEL });
+  return generations;
 }

@@ -87,14 +87,17 @@ export const BUGS: readonly Bug[] = [
     mistake: 'GC deletes blocks that only the journal of the object index refers to',
     seed: 2,
     caughtBy: 'no-live-object-freed',
-    hooks: whileCollecting(({ store }) => ({
-      store: Object.assign(Object.create(store) as typeof store, {
-        readLog: async (...of: Parameters<typeof store.readLog>) => {
-          const log = await store.readLog(...of);
-          return log && { ...log, segments: [] };
-        },
-      }),
-    })),
+    hooks: {
+      collection(collection) {
+        // The validation of the log must still see the journal.
+        const marking = collection['marking'];
+        const readLog = marking['readLog'].bind(marking);
+        marking['readLog'] = async (record) => {
+          const log = await readLog(record);
+          return log === null || log === 'unstable' ? log : { ...log, segments: [] };
+        };
+      },
+    },
   },
   {
     name: 'files-commit-closed-names',

@@ -20,7 +20,7 @@ const TEARING = { tearsSyncs: true, steps: 700, deaths: 0, failovers: 0, handOve
 function drawOptions(seed: number): SimulationOptions {
   const random = new Prng(seed).fork();
   const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
-  return {
+  const options = {
     seed,
     isEncrypted: isEncryptedSeed(seed),
     steps: pick([200, 400, 700]),
@@ -29,8 +29,10 @@ function drawOptions(seed: number): SimulationOptions {
     failovers: pick([0.004, 0.02]),
     handOvers: pick([0.01, 0.03, 0.1]),
     collections: pick([0.02, 0.1]),
-    coolings: pick([0.02, 0.1, 0.4]),
   };
+  // The recorded seeds depend on the position of each draw.
+  random.next32();
+  return { ...options, coolings: pick([0.02, 0.1, 0.4]) };
 }
 
 export const VOLUME: Scenario = {

@@ -1,13 +1,12 @@
 /** Sequences of model operations that random plans rarely draw. They do not depend on the operation mix. */
 import { expect, it } from 'vitest';
-import { LOWEST_LEVEL } from '../../../chaos/sim/levels.ts';
 import { makeDeterministic } from '../../../chaos/sim/model/backups/determinism.ts';
 import { VOLUME_BACKUPS } from '../../../chaos/sim/model/backups/volume-operations.ts';
 import { OPERATIONS } from '../../../chaos/sim/model/operations/index.ts';
 import { SCHEDULE_OPERATIONS } from '../../../chaos/sim/model/operations/schedules.ts';
 import { execute } from '../../../chaos/sim/model/plan.ts';
 import { Prng } from '../../../src/base/index.ts';
-import { LATEST_LEVEL } from '../../../src/registry/index.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { runsInTier } from '../../support/long-only.ts';
 import { seedRange } from '../seeds.ts';
 
@@ -24,7 +23,7 @@ it.each([
   },
   {
     title: 'a request reaches a node before the new feature level',
-    level: LOWEST_LEVEL,
+    level: FLOOR_LEVEL,
     names: ['upload', 'raise level', 'upload part', 'change versions'],
   },
   {

@@ -3,6 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { ScopedFixture } from '../../../chaos/fixtures/scoped-gc.ts';
 import type { VolumeId } from '../../../src/base/index.ts';
 import { MAX_REMOVALS } from '../../../src/registry/gc/removals.ts';
+import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { expectRefusal, NOON } from '../../registry/harness.ts';
 import { aged, partial } from '../core/support.ts';
 
@@ -164,7 +165,7 @@ it('counts a hidden snapshot, and a clone of its object, as descendants', async 
 
 it('leaves families from before level 4 or from before a recovery to the full scan', async () => {
   const old = await family(3);
-  old.fixture.raise(4);
+  old.fixture.raise(LATEST_LEVEL);
   const recovered = await family();
   recovered.fixture.remove(recovered.base);
   recovered.fixture.registry.do({ type: 'recover', incarnation: 1 });
