@@ -8,7 +8,7 @@ import { sumCleanRuns } from './seeds.ts';
 it.each([VOLUME_AGED, FILE_AGED, MODEL_AGED])(
   '$name changes old entries of pages and of journals',
   async (scenario) => {
-    const counts = await sumCleanRuns(scenario, [1, 7]);
+    const counts = await sumCleanRuns(scenario, [3, 5]);
     expect(counts.get('changesOfOldPageEntries')).toBeGreaterThan(0);
     expect(counts.get('changesOfOldJournalEntries')).toBeGreaterThan(0);
   },

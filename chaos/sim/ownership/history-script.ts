@@ -166,9 +166,8 @@ export class HistoryScript {
     );
   }
 
-  /** Submits a trim of a whole block, which may never be acknowledged. */
-  trim(at: string, block: number): Promise<void> {
-    const sectors = BLOCK_BYTES / SECTOR_BYTES;
+  /** Submits a trim of a block or of its first sectors, which may never be acknowledged. */
+  trim(at: string, block: number, sectors = BLOCK_BYTES / SECTOR_BYTES): Promise<void> {
     const first = sectorNumber({ block });
     const operation = this.ledger.begin('write', placeOf(this.volume.id, first), 0);
     this.ledger.followed.wrote(this.device(at), this.nowMs);
@@ -332,7 +331,7 @@ export class HistoryScript {
     this.node(name).store.holding = count;
   }
 
-  /** Keeps the node's next block object write in flight. Other operations before it complete normally. */
+  /** Keeps the node's next write or zeroing of a block object in flight. Other operations before it complete normally. */
   holdWrites(name: string): void {
     this.writesToHold.add(name);
   }
@@ -352,6 +351,10 @@ export class HistoryScript {
       wrap(made, 'write', (write) => (offset, data, waiter) => {
         if (this.writesToHold.delete(node.name)) node.store.holding = 1;
         return write(offset, data, waiter);
+      });
+      wrap(made, 'zero', (zero) => (offset, length, waiter) => {
+        if (this.writesToHold.delete(node.name)) node.store.holding = 1;
+        return zero(offset, length, waiter);
       });
       wrap(made, 'remove', (remove) => (waiter) => {
         if (this.removalsToHold.delete(node.name)) node.store.holding = 1;

@@ -1,6 +1,6 @@
 /** Records the requests and responses of guests, and the I/O of owners, for the checkers. */
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { IO_READ, IO_WRITE, type VolumeIo } from '../../../src/volume/device.ts';
+import { IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { Violation } from '../../checkers/checker.ts';
 import { FixedSnapshots } from '../../checkers/fixed-snapshots.ts';
@@ -160,6 +160,9 @@ export class Ledger {
             epoch,
           );
         }
+      } else if (io.kind === IO_ZERO) {
+        for (let sector = 0; sector < sectors; sector++)
+          this.stale.submitted(placeOf(id, io.offset / SECTOR_BYTES + sector), 0, epoch);
       } else if (io.kind === IO_READ && io.length > 0 && io.length % SECTOR_BYTES === 0) {
         this.watchRead(io, id, this.stale.readBegins(epoch));
       }

@@ -26,7 +26,7 @@ export function drawAgedOptions(seed: number): Partial<SimulationOptions> {
     failovers: pick([0.01, 0.04]),
     handOvers: pick([0.005, 0.02]),
     coolings: pick([0.01, 0.05]),
-    isOld: [1, 2].includes(seed % 6) && !isEncryptedSeed(seed),
+    isOld: pick([false, false, true, true]) && !isEncryptedSeed(seed),
     aging: {
       snapshots: pick([0.05, 0.15, 0.4]),
       ordinaryIos: pick([0.03, 0.03, 0.15, 0.7]),

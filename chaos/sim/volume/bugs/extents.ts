@@ -4,6 +4,7 @@ import type { WritableBlockObject } from '../../../../src/blocker/index.ts';
 import { UNITS_PER_SUB_BLOCK } from '../../../../src/mapper/core/entry.ts';
 import { type BlockEntry, extentsOf, MAX_SOURCES, type PageWalk, withUnits } from '../../../../src/mapper/index.ts';
 import type { Block } from '../../../../src/volume/serving/block.ts';
+import type { BlockMerge } from '../../../../src/volume/serving/merge.ts';
 import { isFolding } from '../../aging.ts';
 import type { Hooks } from '../setting.ts';
 import { alterRecords, type Bug } from './bug.ts';
@@ -114,6 +115,28 @@ export const EXTENT_BUGS: readonly Bug[] = [
           if (!patched.has(reached.maps)) limitSources(reached.maps);
           patched.add(reached.maps);
           return markTree(reached, ...rest);
+        };
+      },
+    },
+  },
+  {
+    name: 'merge-outlives-first-write',
+    mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
+    seed: 21,
+    caughtBy: 'reads-are-current',
+    hooks: {
+      served(served) {
+        const blockOf = served.blockOf.bind(served);
+        served.blockOf = (index) => {
+          const block = blockOf(index);
+          let { merge } = block;
+          return Object.defineProperty(block, 'merge', {
+            configurable: true,
+            get: () => merge,
+            set(next: BlockMerge | null) {
+              if (next !== null || block.partial === null || block.writable !== null) merge = next;
+            },
+          });
         };
       },
     },

@@ -80,28 +80,6 @@ export const SHARING_BUGS: readonly Bug[] = [
     },
   },
   {
-    name: 'merge-outlives-first-write',
-    mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
-    seed: 21,
-    caughtBy: 'reads-are-current',
-    hooks: {
-      served(served) {
-        const blockOf = served.blockOf.bind(served);
-        served.blockOf = (index) => {
-          const block = blockOf(index);
-          let { merge } = block;
-          return Object.defineProperty(block, 'merge', {
-            configurable: true,
-            get: () => merge,
-            set(next: BlockMerge | null) {
-              if (next !== null || block.partial === null || block.writable !== null) merge = next;
-            },
-          });
-        };
-      },
-    },
-  },
-  {
     name: 'data-called-hole',
     mistake: 'data is reported as a hole',
     seed: 3,

@@ -1,0 +1,37 @@
+/** Histories of a takeover, which fences only the hot regions. */
+import { COOLING_INTERVAL_MS, LINGER_INTERVALS } from '../../../../src/volume/serving/hot-set.ts';
+import { REGION_BUGS } from '../bugs/regions.ts';
+import type { History } from './history.ts';
+
+const COOLING_MS = (LINGER_INTERVALS + 2) * COOLING_INTERVAL_MS;
+
+export const REGION_HISTORIES: readonly History[] = [
+  {
+    rule: 'a region stays hot while a change is in flight',
+    bug: REGION_BUGS.coolsWithChange,
+    async run(script) {
+      await script.write('a', 1);
+      await script.submitHeldOverwrite('a', 2);
+      await script.pass(COOLING_MS);
+      await script.takeover('a', 'b');
+      await script.read('b');
+      await script.land('a');
+      await script.read('b');
+    },
+  },
+  {
+    rule: 'zeroing marks its region',
+    bug: REGION_BUGS.zeroingDoesNotMark,
+    async run(script) {
+      await script.write('a', 1);
+      await script.pass(COOLING_MS);
+      script.holdWrites('a');
+      void script.trim('a', 0, 1);
+      await script.rest();
+      await script.takeover('a', 'b');
+      await script.read('b');
+      await script.land('a');
+      await script.read('b');
+    },
+  },
+];
