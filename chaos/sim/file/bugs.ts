@@ -41,7 +41,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'log-complete-before-its-files',
     mistake: 'a log counts as complete before its files are durable',
-    seed: 30,
+    seed: 68,
     caughtBy: 'corrupt',
     calls(calls) {
       const sync = calls.fdatasync;
@@ -70,7 +70,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'write-under-way-left-out-of-flush',
     mistake: 'a write is marked as unsynced when it starts instead of when it completes',
-    seed: 9,
+    seed: 23,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {
@@ -108,7 +108,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'nothing-inherited',
     mistake: 'the data that a dead owner left in the page cache is not synced',
-    seed: 5,
+    seed: 38,
     caughtBy: 'flushed-survives-power-loss',
     calls(calls) {
       calls.syncfs = () => calls.promise(() => undefined);
@@ -193,7 +193,7 @@ export const BUGS: readonly FileBug[] = [
     losesWrites: true,
     mistake: 'an unsynced object is closed, and the next sync does not include the whole file system',
     seed: 1659,
-    caughtBy: 'snapshots-never-change',
+    caughtBy: 'reads-are-current',
     hooks: {
       map(map) {
         const store = map.store as FileVolumeStore;
@@ -273,7 +273,7 @@ export const AGED_BUGS: readonly FileBug[] = [
   {
     name: 'fence-copy-ends-at-hole',
     mistake: 'the copy that fences an object lacks the data after its first inner hole',
-    seed: 2,
+    seed: 5,
     caughtBy: 'reads-are-current',
     calls(calls) {
       const write = calls.writeSync.bind(calls);

@@ -85,7 +85,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-journal-does-not-count',
     mistake: 'GC deletes blocks that only the journal of the object index refers to',
-    seed: 2,
+    seed: 1,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

@@ -83,4 +83,23 @@ export const DRAIN_BUGS = {
         served.forgetBlocks = () => blocks.clear();
       }),
   },
+  mergeOutlivesWrite: {
+    name: 'merge-outlives-first-write',
+    mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
+    caughtBy: 'linearizability',
+    plant: (node) =>
+      watchServed(node, (served) => {
+        wrap(served, 'blockOf', (blockOf) => (index) => {
+          const block = blockOf(index);
+          let { merge } = block;
+          return Object.defineProperty(block, 'merge', {
+            configurable: true,
+            get: () => merge,
+            set(next: typeof merge) {
+              if (next !== null || block.partial === null || block.writable !== null) merge = next;
+            },
+          });
+        });
+      }),
+  },
 } satisfies Record<string, Bug>;

@@ -3,6 +3,15 @@ import { IO_ZERO } from '../../../../src/volume/device.ts';
 import { type Bug, watchServed } from './bug.ts';
 
 export const REGION_BUGS = {
+  markIsNotConfirmed: {
+    name: 'mark-not-confirmed',
+    mistake: 'the owner changes a region once its mark is appended, without confirming the ownership',
+    caughtBy: 'stale-writes',
+    plant: (node) =>
+      watchServed(node, ({ hotSet }) => {
+        hotSet!['confirmOwnership'] = async () => undefined;
+      }),
+  },
   coolsWithChange: {
     name: 'cools-with-change-in-flight',
     mistake: 'a region cools by time alone',

@@ -136,4 +136,24 @@ export const HANDOVER_HISTORIES: readonly History[] = [
       await script.read('b', { sector: SUB_BLOCK });
     },
   },
+  {
+    rule: 'a first write discards the merge that uses the name of its object',
+    bug: DRAIN_BUGS.mergeOutlivesWrite,
+    merges: true,
+    async run(script) {
+      for (let sub = 0; sub < 4; sub++) await script.write('a', 1 + sub, { sector: sub * SUB_BLOCK });
+      await script.settle(script.snapshot('a', 's'));
+      await script.write('a', 20);
+      await script.settle(script.snapshot('a', 't'));
+      for (const { id, epoch } of ['s', 't'].map((name) => script.cluster.record(name)))
+        script.cluster.apply({ type: 'remove', id, epoch });
+      script.holdWrites('a');
+      for (let walk = 0; walk < 3; walk++) await script.walkMerges();
+      // This write waits for the copy of the merge, and precedes its record.
+      void script.submit('a', 21, { sector: 3 * SUB_BLOCK });
+      await script.land('a');
+      for (let walk = 0; walk < 3; walk++) await script.walkMerges();
+      for (let sub = 0; sub < 4; sub++) await script.read('a', { sector: sub * SUB_BLOCK });
+    },
+  },
 ];

@@ -7,6 +7,21 @@ const COOLING_MS = (LINGER_INTERVALS + 2) * COOLING_INTERVAL_MS;
 
 export const REGION_HISTORIES: readonly History[] = [
   {
+    rule: 'a mark counts only if no successor has read the log',
+    bug: REGION_BUGS.markIsNotConfirmed,
+    fence: 'copy',
+    async run(script) {
+      // The overwrite leaves the object open.
+      for (const write of [1, 2]) await script.write('a', write);
+      await script.pass(COOLING_MS);
+      await script.submitHeld('a', 3);
+      await script.takeover('a', 'b');
+      await script.read('b');
+      await script.land('a');
+      await script.read('b');
+    },
+  },
+  {
     rule: 'a region stays hot while a change is in flight',
     bug: REGION_BUGS.coolsWithChange,
     async run(script) {

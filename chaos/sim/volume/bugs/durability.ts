@@ -108,7 +108,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
   {
     name: 'flush-forgives-failed-sync',
     mistake: 'a flush succeeds after a failed sync',
-    seed: 14,
+    seed: 25,
     caughtBy: 'flushed-survives-power-loss',
     hooks: {
       map(map) {

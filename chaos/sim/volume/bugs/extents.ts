@@ -4,7 +4,6 @@ import type { WritableBlockObject } from '../../../../src/blocker/index.ts';
 import { UNITS_PER_SUB_BLOCK } from '../../../../src/mapper/core/entry.ts';
 import { type BlockEntry, extentsOf, MAX_SOURCES, type PageWalk, withUnits } from '../../../../src/mapper/index.ts';
 import type { Block } from '../../../../src/volume/serving/block.ts';
-import type { BlockMerge } from '../../../../src/volume/serving/merge.ts';
 import { isFolding } from '../../aging.ts';
 import type { Hooks } from '../setting.ts';
 import { alterRecords, type Bug } from './bug.ts';
@@ -39,14 +38,14 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'record-rounds-to-sub-blocks',
     mistake: 'a record assigns the start of a sub-block to the own object, which has only a later extent of it',
-    seed: 3,
+    seed: 5,
     caughtBy: 'reads-are-current',
     hooks: alterRecords(roundToSubBlocks),
   },
   {
     name: 'record-swaps-sources',
     mistake: 'the record of a block with eight sources lists two of them in the wrong order',
-    seed: 3,
+    seed: 10,
     caughtBy: 'reads-are-current',
     hooks: alterRecords(swapNewestBases),
   },
@@ -104,7 +103,7 @@ export const EXTENT_BUGS: readonly Bug[] = [
   {
     name: 'walk-marks-one-base',
     mistake: 'GC marks only the own object and the newest base of a block',
-    seed: 10,
+    seed: 2,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
@@ -115,28 +114,6 @@ export const EXTENT_BUGS: readonly Bug[] = [
           if (!patched.has(reached.maps)) limitSources(reached.maps);
           patched.add(reached.maps);
           return markTree(reached, ...rest);
-        };
-      },
-    },
-  },
-  {
-    name: 'merge-outlives-first-write',
-    mistake: 'the merge of a partial block that is shared again continues after a write has recreated its object',
-    seed: 21,
-    caughtBy: 'reads-are-current',
-    hooks: {
-      served(served) {
-        const blockOf = served.blockOf.bind(served);
-        served.blockOf = (index) => {
-          const block = blockOf(index);
-          let { merge } = block;
-          return Object.defineProperty(block, 'merge', {
-            configurable: true,
-            get: () => merge,
-            set(next: BlockMerge | null) {
-              if (next !== null || block.partial === null || block.writable !== null) merge = next;
-            },
-          });
         };
       },
     },

@@ -2,14 +2,11 @@
 import type { Generation } from '../../../../src/base/index.ts';
 import { type StoreWaiter, storeCall, type WritableBlockObject } from '../../../../src/blocker/index.ts';
 import type { OpenMap } from '../../../../src/mapper/index.ts';
-import type { Block } from '../../../../src/volume/serving/block.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
-import type { Hooks } from '../setting.ts';
 import type { Bug } from './bug.ts';
 
 interface ServedInside {
-  readonly blocks: { fence(block: Block, writable: WritableBlockObject): void };
-  readonly fencer: { has(index: number): boolean; add(index: number): void } | null;
+  readonly fencer: object | null;
 }
 
 interface MapInside {
@@ -86,31 +83,6 @@ export const FENCE_BUGS: readonly Bug[] = [
     },
   },
   {
-    name: 'claims-remembered-too-long',
-    mistake: 'a process that regains a volume still treats objects as fenced',
-    seed: 30,
-    caughtBy: 'snapshots-never-change',
-    history: "A fenced the object before B owned it; B's in-flight write overwrites A's new write",
-    hooks: rememberForLife(),
-  },
-  {
-    name: 'io-does-not-wait-for-claim',
-    mistake: 'I/O does not wait until its block is fenced',
-    seed: 75,
-    caughtBy: 'acknowledged-survives-death',
-    history: "B's fence and write are in flight; the write is acknowledged; the fence installs a copy without it",
-    hooks: {
-      served: (served) => {
-        const { blocks } = insideServed(served);
-        const fence = blocks.fence.bind(blocks);
-        blocks.fence = (block, writable) => {
-          fence(block, writable);
-          block.exclusive = false;
-        };
-      },
-    },
-  },
-  {
     name: 'claimed-recorded-too-early',
     mistake: 'the unclean generations are cleared before all objects are fenced',
     seed: 18,
@@ -125,23 +97,3 @@ export const FENCE_BUGS: readonly Bug[] = [
     },
   },
 ];
-
-function rememberForLife(): Hooks {
-  const fenced = new WeakMap<object, Set<string>>();
-  return {
-    served: (served) => {
-      const { fencer } = insideServed(served);
-      const { store } = served.map.store as unknown as { store: object };
-      if (fencer === null) return;
-      const known = fenced.get(store) ?? new Set();
-      fenced.set(store, known);
-      const [has, add] = [fencer.has.bind(fencer), fencer.add.bind(fencer)];
-      const name = (index: number) => `${served.map.store.volume}/${index}`;
-      fencer.has = (index) => known.has(name(index)) || has(index);
-      fencer.add = (index) => {
-        known.add(name(index));
-        add(index);
-      };
-    },
-  };
-}

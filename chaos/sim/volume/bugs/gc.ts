@@ -17,7 +17,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'scope-lacks-descendants',
     mistake: 'a scoped cycle marks only the volume and its own snapshots',
-    seed: 9,
+    seed: 18,
     caughtBy: 'scoped-deletions',
     hooks: {
       collection(collection) {

@@ -5,7 +5,6 @@ import { DURABILITY_BUGS } from './durability.ts';
 import { FENCE_BUGS } from './fences.ts';
 import { GC_BUGS } from './gc.ts';
 import { PLACED_BUGS } from './placed.ts';
-import { REGION_BUGS } from './regions.ts';
 import { SHARING_BUGS } from './sharing.ts';
 
 export const BUGS: readonly Bug[] = [
@@ -13,7 +12,6 @@ export const BUGS: readonly Bug[] = [
   ...SHARING_BUGS,
   ...COPY_BUGS,
   ...FENCE_BUGS,
-  ...REGION_BUGS,
   ...GC_BUGS,
   ...PLACED_BUGS,
 ];

@@ -57,7 +57,7 @@ export const READ_AHEAD_BUGS: readonly Bug[] = [
   {
     name: 'failed-prefetch-serves-read',
     mistake: 'a read succeeds although the prefetch that it has waited for has failed',
-    seed: 2,
+    seed: 21,
     caughtBy: 'never-torn-nor-foreign',
     hooks: {
       served(served) {

@@ -7,7 +7,7 @@ export const AGED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'read-ahead-outlives-ownership',
     mistake: 'a node that regains a volume still has the prefetches of its earlier ownership',
-    seed: 10,
+    seed: 13,
     caughtBy: 'reads-are-current',
     data(bugTarget) {
       let earlier: ReadAhead | null = null;
