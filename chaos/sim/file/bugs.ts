@@ -138,7 +138,7 @@ export const BUGS: readonly FileBug[] = [
   {
     name: 'later-owner-not-looked-for',
     mistake: 'an owner opens an object by name without checking for a later owner',
-    seed: 362,
+    seed: 165,
     caughtBy: 'acknowledged-survives-death',
     hooks: {
       map(map) {

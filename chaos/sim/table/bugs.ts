@@ -159,12 +159,15 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-clone-late',
     mistake: 'a volume is cloned from an object with a map whose generation is closed',
-    seed: 11,
-    caughtBy: 'corrupt',
+    seed: 8,
+    caughtBy: 'no-live-object-freed',
     hooks: {
       clone(clone, registry) {
-        const open = registry.records().find(({ kind }) => kind === 'table')?.uploads ?? [];
-        return { ...clone, generation: open.at(-1) ?? clone.generation };
+        // The registry refuses another generation too, so the closed one must look open.
+        const record = registry.records().find(({ kind }) => kind === 'table')!;
+        const uploads = [...new Set(record.uploads).add(clone.generation)];
+        Object.assign(registry['registry']['state'].volume(record.id)!, { record: { ...record, uploads } });
+        return clone;
       },
     },
   },

@@ -33,6 +33,8 @@ export interface IndexSimulationOptions {
   readonly steps: number;
   readonly deaths: number;
   readonly faults: boolean;
+  /** The run starts with clones of objects that were deleted and reclaimed after their maps were built. */
+  readonly hasLateClones?: boolean;
   readonly hooks?: Hooks;
 }
 

@@ -5,9 +5,14 @@ import type { Scenario } from '../scenario.ts';
 import { BUGS } from './bugs.ts';
 import { TableSimulation } from './simulation.ts';
 
+const LATE_CLONE_BUGS = ['files-clone-late', 'files-keep-maps-for-ever', 'files-give-up-what-maps-need'];
+const hasLateClones = (seed: number) => seed % 9 === 8;
+
 export const TABLE: Scenario = {
   name: 'table',
   bugs: BUGS,
+
+  canHave: (seed, bug) => hasLateClones(seed) || !LATE_CLONE_BUGS.includes(bug),
 
   async run(seed, bugName, level) {
     const random = new Prng(seed).fork();
@@ -18,6 +23,7 @@ export const TABLE: Scenario = {
       steps: pick([200, 500, 900]),
       deaths: pick([0.002, 0.01, 0.03]),
       faults: random.chance(0.3),
+      hasLateClones: hasLateClones(seed),
     };
     const sim = new TableSimulation({
       ...options,

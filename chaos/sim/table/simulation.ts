@@ -71,6 +71,7 @@ export class TableSimulation extends IndexSimulation {
     const blocks = Array.from({ length: MOST_BLOCKS }, (_, place) => contentOf(FIRST, place));
     this.snapshot = await this.until(makeSnapshot(this.registry, store, blocks));
     this.readers.delete(store);
+    if (this.options.hasLateClones) for (const isPurged of [false, true]) await this.until(this.cloneLate(isPurged));
     this.isCalm = false;
     for (let step = 0; step < this.options.steps; step++) await this.step();
     this.calmDown();
@@ -262,6 +263,25 @@ export class TableSimulation extends IndexSimulation {
     this.disks.make(object.etag, map);
   }
 
+  /** Like `makeDisk`, with no other client that would keep the object's blocks in the journal. */
+  private async cloneLate(isPurged: boolean): Promise<void> {
+    this.calmDown();
+    await this.whenIdle();
+    const file = this.files[0]!;
+    const query = { account: ACCOUNT, container: file.container, name: file.name, reading: 'raw' } as const;
+    await this.upload(file);
+    const { object } = await this.ask('look', query);
+    const map = object !== null && (await this.layOut(object, query)) ? await this.ask('mapDisk', query) : null;
+    if (map === null) return;
+    this.isPurging = isPurged;
+    await this.remove(file);
+    if (isPurged) await this.giveUpGraves();
+    else for (let round = 0; round < 3; round++) await this.outliveTombstones();
+    await this.collectOnce();
+    this.disks.make(object!.etag, map);
+    await this.readOrRemoveDisk();
+  }
+
   /** Deletes an object and lets GC reclaim it, after its tombstone has expired or was purged for free space. */
   private async loseFile(file: File): Promise<void> {
     this.isPurging = this.prng.chance(0.5);
@@ -301,7 +321,11 @@ export class TableSimulation extends IndexSimulation {
   private async readDisk(disk: NonNullable<ReturnType<SimClones['take']>>): Promise<void> {
     const store = this.ground.open(this.prng.next32());
     this.readers.add(store);
-    await this.readBlocks({ etag: disk.upload, blocks: await blocksOf(disk, store) }, store);
+    const blocks = await blocksOf(disk, store).catch((error: ArchipelagoError) => {
+      checkFound(error);
+      throw error;
+    });
+    await this.readBlocks({ etag: disk.upload, blocks }, store);
     this.readers.delete(store);
   }
 

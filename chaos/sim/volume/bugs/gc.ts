@@ -65,7 +65,7 @@ export const GC_BUGS: readonly Bug[] = [
   {
     name: 'collect-unborn-generations',
     mistake: 'GC sweeps generations that were allocated after the cycle started',
-    seed: 16,
+    seed: 25,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {

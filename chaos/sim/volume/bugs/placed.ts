@@ -12,7 +12,7 @@ export const PLACED_BUGS: readonly Bug[] = [
   {
     name: 'walk-ignores-placed-index',
     mistake: 'GC marks the block object with the index of the block, not the one that a placed entry names',
-    seed: 162,
+    seed: 63,
     caughtBy: 'no-live-object-freed',
     hooks: {
       collection(collection) {
