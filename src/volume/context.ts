@@ -56,8 +56,6 @@ export interface VolumeContext {
   /** The liveness epoch of this process, which every acquisition includes. */
   readonly livenessEpoch: () => LivenessEpoch;
   readonly registry: RegistryPort;
-  /** The cluster's feature level, as far as this node has applied the registry's log. */
-  readonly level: () => number;
   readonly blockStore: BlockStore;
   /** Staggers takeovers, because all volumes of a failed node need one at the same time. */
   readonly takeovers: Turns;

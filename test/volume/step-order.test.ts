@@ -25,7 +25,6 @@ function newVolume(found = {}) {
   const context = {
     blockStore,
     registry,
-    level: () => LATEST_LEVEL,
     clock: new ManualClock(),
     pageCache: new PageCache(),
     bootId: 'boot',

@@ -60,7 +60,6 @@ class Host {
       node: 'a',
       livenessEpoch: () => livenessEpoch,
       registry: { propose },
-      level: () => harness.registry.level,
       blockStore: this.store,
       takeovers: new Turns(),
       pageCache: new PageCache(),

@@ -71,7 +71,6 @@ export class Node {
       node: name,
       livenessEpoch: () => this.livenessEpoch,
       registry,
-      level: () => cluster.registry.level,
       blockStore: this.store,
       takeovers: new Turns(),
       pageCache: new PageCache(),

@@ -331,7 +331,7 @@ export class HistoryScript {
     this.node(name).store.holding = count;
   }
 
-  /** Keeps the node's next write or zeroing of a block object in flight. Other operations before it complete normally. */
+  /** Keeps the node's next write or zeroing of a block object in flight. Earlier operations complete normally. */
   holdWrites(name: string): void {
     this.writesToHold.add(name);
   }

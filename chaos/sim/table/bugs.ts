@@ -166,7 +166,8 @@ export const BUGS: readonly Bug[] = [
         // The registry refuses another generation too, so the closed one must look open.
         const record = registry.records().find(({ kind }) => kind === 'table')!;
         const uploads = [...new Set(record.uploads).add(clone.generation)];
-        Object.assign(registry['registry']['state'].volume(record.id)!, { record: { ...record, uploads } });
+        const volumes = registry['registry']['state']['volumes'];
+        volumes.set(record.id, { ...volumes.get(record.id)!, record: { ...record, uploads } });
         return clone;
       },
     },
@@ -174,7 +175,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-keep-maps-for-ever',
     mistake: "a volume can be cloned from a map that has outlived the object's tombstone",
-    seed: 2,
+    seed: 17,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       const { neededAtMs } = generations as unknown as { neededAtMs: Map<Generation, number> };
@@ -266,7 +267,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-tombstone-is-a-receipt',
     mistake: 'a DELETE takes the tombstone that another request has left for proof of its own success',
-    seed: 4,
+    seed: 3,
     caughtBy: 'exactly-once',
     hooks: whenOpen(({ service }) => {
       const remove = service.remove.bind(service);

@@ -30,8 +30,6 @@ interface Receivers {
 
 export class ControlNotices {
   livenessEpoch = 0 as LivenessEpoch;
-  /** The cluster's feature level. It can lag behind the level of other nodes. */
-  level = 0;
   private damageKeys = new Set<string>();
   private healings = new Map<string, Healing>();
   private readonly volumes: Volumes;
@@ -65,7 +63,6 @@ export class ControlNotices {
     this.healings = new Map(healings.map((healing) => [damageKey(healing), healing]));
     this.damageKeys = new Set(damageKeys);
     this.index.notify('table', { volumes, nodes, level });
-    this.setLevel(level);
     this.peers.replaceAll(nodes);
     for (const volume of volumes) this.disconnects.update(volume);
     this.volumes.replaceAll(volumes);
@@ -87,8 +84,7 @@ export class ControlNotices {
       this.volumes.remove(notice.removed);
       this.checkClients();
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
-    else if ('level' in notice) this.setLevel(notice.level);
-    else this.peers.update(notice.node);
+    else if ('node' in notice) this.peers.update(notice.node);
   }
 
   damageChanged(entry: DamageEntry, isDropped: boolean): void {
@@ -104,11 +100,6 @@ export class ControlNotices {
 
   isOnDamageRecord(block: ObjectName): boolean {
     return this.damageKeys.has(damageKey(block));
-  }
-
-  private setLevel(level: number): void {
-    this.level = level;
-    this.writers?.reconcile();
   }
 
   private checkClients(): void {

@@ -73,7 +73,6 @@ class Host {
       node: 'a',
       livenessEpoch: () => livenessEpoch,
       registry: { propose },
-      level: () => story.registry.level,
       blockStore: this.store,
       takeovers: new Turns(),
       pageCache: new PageCache(),

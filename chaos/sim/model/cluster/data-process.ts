@@ -52,7 +52,6 @@ export class DataProcess {
       request: (method, parameters) => channel.request(method, parameters),
       launchIndex: async () => embedIndex({ store: openStore(), clock, log: silentLog }),
       livenessEpoch: () => notices.livenessEpoch,
-      level: () => notices.level,
       takeovers: new Turns(),
       bootId: 'boot',
       hostBootId: 'boot',

@@ -90,7 +90,6 @@ export class DataProcess {
       node: name,
       livenessEpoch: () => this.notices.livenessEpoch,
       registry,
-      level: () => this.notices.level,
       blockStore: store,
       takeovers,
       pageCache: new PageCache(isAged ? TINY_LEAVES : {}),

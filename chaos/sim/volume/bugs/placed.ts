@@ -1,4 +1,4 @@
-/** Planted bugs that each assume that a block object has the index of its block. They need a map with placed entries. */
+/** Planted bugs that assume that a block object has the index of its block. They need a map with placed entries. */
 
 import type { WalkVisitor } from '../../../../src/mapper/core/walk.ts';
 import { plainEntry } from '../../../../src/mapper/index.ts';
