@@ -107,7 +107,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-keeps-old-secret',
     mistake: '`gc adopt` does not take the token signing secret from a newer backup',
-    seed: 228,
+    seed: 2,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
@@ -179,14 +179,14 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
     mistake:
       'a DELETE takes the tombstone that another request has left for proof of its own ' +
       'success, although it has a request id',
-    seed: 35,
+    seed: 5,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),
   },
   {
     name: 'bulk-delete-has-no-receipt',
     mistake: 'a retried bulk delete is carried out again',
-    seed: 34,
+    seed: 1,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.removeAll, (original, request) => original(request, null)),
   },
