@@ -104,7 +104,7 @@ const RULES: readonly Rule[] = [
     name: 'has a feature level outside base/features.ts',
     appliesTo: inSourceExcept('src/mapper/'),
     pattern:
-      /\bconst (?!FIRST_)\w*LEVEL = \d|\blevel(\(\)\)?)?( [<>]=?| [=!]==|:) [2-9]\b|[<>]=? FEATURES\b(?<!=> FEATURES)(?!\[)/,
+      /\bconst (?!FIRST_|FLOOR_)\w*LEVEL = \d|\blevel(\(\)\)?)?( [<>]=?| [=!]==|:) [2-9]\b|[<>]=? FEATURES\b(?<!=> FEATURES)(?!\[)/,
     breaks: [
       'const SEAL_LEVEL = 4;',
       'registry.level >= 3',

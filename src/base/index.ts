@@ -27,8 +27,8 @@ export {
   hasReason,
 } from './errors.ts';
 export { FairTurns } from './fair-turns.ts';
-export { type FeatureCheck, featureCheck } from './feature-check.ts';
 export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';
+export { PAST_FEATURES, wasEnabled } from './past-features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
 export { freeBuffer } from './free-buffer.ts';
 export { countGarbage, discardChunk, markCopied } from './garbage.ts';

@@ -85,7 +85,7 @@ export interface RegistryTable {
   readonly damageKeys?: readonly string[];
   readonly healings?: readonly Healing[];
   /** See `Registry.cacheStamp`. */
-  readonly cacheStamp?: string | null;
+  readonly cacheStamp: string;
 }
 
 export interface Activate extends RegistryTable {
@@ -252,7 +252,7 @@ const VOLUME_METHODS = {
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
   diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true, replyBytes: 1 << 20 }),
   /** `record` is that of the object index. */
-  checkIndex: method<{ record: VolumeRecord; roles?: UserRoles } & TaskName, IndexReport>({
+  checkIndex: method<{ record: VolumeRecord; roles: UserRoles } & TaskName, IndexReport>({
     ...SCAN,
     replyBytes: 16 << 20,
   }),
@@ -322,7 +322,7 @@ const PROCESS_METHODS = {
   collected: method<None>(ESSENTIAL),
   damageChanged: method<{ entry: DamageEntry; isDropped: boolean }>(ESSENTIAL),
   /** The earlier notices have named all blocks that were healed up to this stamp. */
-  cacheStamp: method<{ stamp: string | null }>(ESSENTIAL),
+  cacheStamp: method<{ stamp: string }>(ESSENTIAL),
   /** The node is draining. Until `endDrain`, it acquires the object index or a volume only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
   endDrain: method<None>(ESSENTIAL),
@@ -359,7 +359,7 @@ export const FORWARDED_METHODS = {
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs }),
   indexProgress: method<None, IndexProgress | null>(QUERY),
   /** Precedes a GC cycle. */
-  checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }, GarbageReport | null>({
+  checkpointForGc: method<{ timeoutMs: number; ids?: readonly VolumeId[] }, GarbageReport>({
     ...SMALL_QUERY,
     timeoutMs: 10_000,
   }),

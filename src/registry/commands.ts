@@ -4,7 +4,7 @@
  */
 
 import type { z } from 'zod';
-import { type ErrorResponse, FEATURES } from '../base/index.ts';
+import { type ErrorResponse, PAST_FEATURES } from '../base/index.ts';
 import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
 import { accountCopyCommands } from './accounts/copies.ts';
@@ -117,19 +117,19 @@ const hasPeopleFields = ({ sso, hiddenShares }: User) => (sso?.profile ?? hidden
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
-  if (hasBasis(command)) return Math.max(FEATURES.basis, COMMANDS[command.type].level);
-  if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return FEATURES.scheduleOptions;
+  if (hasBasis(command)) return Math.max(PAST_FEATURES.basis, COMMANDS[command.type].level);
+  if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return PAST_FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))
-    return FEATURES.scheduleOptions;
-  if (command.type === 'recordScrub' && hasVolumeIds(command.progress.findings)) return FEATURES.scrubIds;
-  if (command.type === 'finishScrub' && hasVolumeIds(command.findings)) return FEATURES.scrubIds;
+    return PAST_FEATURES.scheduleOptions;
+  if (command.type === 'recordScrub' && hasVolumeIds(command.progress.findings)) return PAST_FEATURES.scrubIds;
+  if (command.type === 'finishScrub' && hasVolumeIds(command.findings)) return PAST_FEATURES.scrubIds;
   if (command.type === 'publishVolumes' && command.members.some(({ restoredState }) => restoredState))
-    return FEATURES.restoredCopies;
-  if (command.type === 'promoteReplica' && command.volume.restoredState) return FEATURES.restoredCopies;
-  if (command.type === 'addRestoredUsers' && command.users.some(hasPeopleFields)) return FEATURES.people;
+    return PAST_FEATURES.restoredCopies;
+  if (command.type === 'promoteReplica' && command.volume.restoredState) return PAST_FEATURES.restoredCopies;
+  if (command.type === 'addRestoredUsers' && command.users.some(hasPeopleFields)) return PAST_FEATURES.people;
   if ((command.type === 'createToken' || command.type === 'restoreToken') && hasBucketFields(command.token))
-    return FEATURES.tokenBuckets;
-  if (command.type === 'addUser' && hasKeyFields(command.user)) return FEATURES.namedKeys;
-  if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return FEATURES.namedKeys;
+    return PAST_FEATURES.tokenBuckets;
+  if (command.type === 'addUser' && hasKeyFields(command.user)) return PAST_FEATURES.namedKeys;
+  if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return PAST_FEATURES.namedKeys;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

@@ -4,7 +4,7 @@
  * those generations, and closes them once no upload in them can still be committed.
  */
 import { z } from 'zod';
-import { ACCOUNT_LABEL, type Epoch, FEATURES, MIN_BLOCK_BYTES, supports, type VolumeId } from '../base/index.ts';
+import { ACCOUNT_LABEL, type Epoch, MIN_BLOCK_BYTES, PAST_FEATURES, type VolumeId, wasEnabled } from '../base/index.ts';
 import { command } from './command.ts';
 import { scopeOfObjectClone, scopeOfSnapshot } from './gc/scopes.ts';
 import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
@@ -41,7 +41,7 @@ export const objectIndexCommands = {
       };
       return addVolume(state, { name: OBJECT_INDEX_NAME, kind: 'table', createdAt, ...nothing });
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /** Opens generations for uploads. Each is used by one upload at a time. */
@@ -56,7 +56,7 @@ export const objectIndexCommands = {
       update(state, table, { uploads: [...(table.record.uploads ?? []), ...opened] });
       return opened;
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /**
@@ -83,7 +83,7 @@ export const objectIndexCommands = {
       checkSize(sizeBytes, blockSizeBytes);
       checkTime(createdAt);
       checkNew(state, name);
-      const labels = account === '' && supports(state.level, 'accountClones') ? {} : { [ACCOUNT_LABEL]: account };
+      const labels = account === '' && wasEnabled(state.level, 'accountClones') ? {} : { [ACCOUNT_LABEL]: account };
       checkLabels(labels);
       return addVolume(state, {
         name,
@@ -99,7 +99,7 @@ export const objectIndexCommands = {
         ...markOfNewVolume(state.level, labels),
       });
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /** Creates a hidden copy of a snapshot to back one stored object. It outlives the original snapshot. */
@@ -126,7 +126,7 @@ export const objectIndexCommands = {
         ...scopeOfSnapshot(record),
       });
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /** Removes hidden snapshots whose objects were deleted. */
@@ -141,7 +141,7 @@ export const objectIndexCommands = {
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /**
@@ -164,7 +164,7 @@ export const objectIndexCommands = {
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /**
@@ -183,7 +183,7 @@ export const objectIndexCommands = {
         uploads: uploads.filter(isOpen),
       });
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 };
 
@@ -196,7 +196,7 @@ export const imageCommands = {
       const { id } = objectIndexCommands.cloneFile.execute(state, clone, term);
       return update(state, volumeOf(state, id), { image });
     },
-    FEATURES.lineage,
+    PAST_FEATURES.lineage,
   ),
 };
 

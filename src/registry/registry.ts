@@ -8,9 +8,9 @@ import {
   assert,
   type Generation,
   levelTooLow,
-  supports,
   type VolumeId,
   volumeIdIn,
+  wasEnabled,
 } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
 import type { Token } from './accounts/tokens.ts';
@@ -296,19 +296,18 @@ export class Registry implements StateMachine {
     return this.state.schedules;
   }
 
-  /** Returns the whole damage record, or null at a feature level that has none. */
-  damageEntries(): DamageEntry[] | null {
-    if (!supports(this.level, 'damageRecord')) return null;
+  /** Returns the whole damage record. */
+  damageEntries(): DamageEntry[] {
     return [...this.state.damage.values()].sort((a, b) => a.generation - b.generation || a.index - b.index);
   }
 
-  /** Changes with each healing, `cache drop` and recovery. Null at a level that does not count the first two. */
-  get cacheStamp(): string | null {
-    return supports(this.level, 'cacheStamps') ? this.state.cacheStamp : null;
+  /** Changes with each healing, `cache drop` and recovery. */
+  get cacheStamp(): string {
+    return this.state.cacheStamp;
   }
 
   damageInUse(): DamageEntry[] {
-    return (this.damageEntries() ?? []).filter((entry) => isDamageInUse(entry, this.scrub()));
+    return this.damageEntries().filter((entry) => isDamageInUse(entry, this.scrub()));
   }
 
   /** Returns the mutes of health findings, including expired ones, sorted by code. */
@@ -466,7 +465,7 @@ export class Registry implements StateMachine {
       return this.state.atomically(() => encoded(this.execute(command, term)));
     } catch (error) {
       // Any other error may be local to this node, whose state would then diverge.
-      if (!(error instanceof InvalidRecord && supports(this.level, 'commandRollback'))) throw error;
+      if (!(error instanceof InvalidRecord && wasEnabled(this.level, 'commandRollback'))) throw error;
       this.rollbackListener?.({ command: type, index, problem: error.message });
       // A result is replicated state, so it must not quote a text that depends on the program's version.
       const message = `the registry has refused '${type}', which would have stored an invalid record`;

@@ -11,12 +11,12 @@ import { generationOf, pattern } from '../contract/store-support.ts';
 import { hashOf, RegistryHarness } from '../registry/harness.ts';
 
 it('evicts everything before it adopts a stamp that it has not followed, and nothing for the same stamp', () => {
-  const calls: (string | null)[] = [];
-  const diskCache = { setStamp: (stamp: string | null) => calls.push(stamp) } as never;
+  const calls: string[] = [];
+  const diskCache = { setStamp: (stamp: string) => calls.push(stamp) } as never;
   const healings = new Healings({ evictAll: () => calls.push('evict'), diskCache }, { dropAll: () => 0 }, 'id');
   healings.setStamp('0/1');
-  for (const stamp of ['0/1', '0/2', null, null]) healings.skipTo(stamp);
-  expect(calls).toEqual(['id/0/1', 'id/0/1', 'evict', 'id/0/2', 'evict', null, 'evict', null]);
+  for (const stamp of ['0/1', '0/2']) healings.skipTo(stamp);
+  expect(calls).toEqual(['id/0/1', 'id/0/1', 'evict', 'id/0/2']);
 });
 
 const HEALED = { generation: generationOf(1), index: 1 };
@@ -49,7 +49,7 @@ class CachingNode {
     const notices = { table: () => undefined, registry: () => undefined, damageChanged: () => undefined };
     const methods = serviceMethods(() => ({ healings, notices }) as never);
     const channel = {
-      request: async (_activate: string, { cacheStamp }: { cacheStamp: string | null }) =>
+      request: async (_activate: string, { cacheStamp }: { cacheStamp: string }) =>
         healings.setStamp(cacheStamp),
       notify: (method: keyof typeof methods, notice: never) => Reflect.apply(methods[method], methods, [notice]),
     };

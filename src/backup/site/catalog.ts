@@ -4,7 +4,7 @@ import { accountResets } from '../../api/backups/objects.ts';
 import { siteAccount, siteState } from '../../api/backups/site-state.ts';
 import { backupId } from '../../api/backups/views.ts';
 import { volumeDescription } from '../../api/volumes/descriptions.ts';
-import { ArchipelagoError, SECTOR_BYTES, supports } from '../../base/index.ts';
+import { ArchipelagoError, SECTOR_BYTES, wasEnabled } from '../../base/index.ts';
 import { ChunkReader } from '../chunks/reader.ts';
 import type { TargetContext } from '../context.ts';
 import { BackupWriter } from '../create/writer.ts';
@@ -92,7 +92,7 @@ export async function writeCatalog(
     confirm: () => Promise.resolve(),
   };
   const written = await new BackupWriter(source, context).run();
-  if (fields.schedule && supports(catalog.level ?? 0, 'standbyProgress'))
+  if (fields.schedule && wasEnabled(catalog.level ?? 0, 'standbyProgress'))
     await markLatestCatalog(context.target, scheduleKeyOf(catalog.clusterId, fields.schedule.name), header.id);
   return written;
 }

@@ -5,7 +5,7 @@
 import type { SiteCopies } from '../../api/backups/copies.ts';
 import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts';
 import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
-import { ArchipelagoError, batchesOf, supports } from '../../base/index.ts';
+import { ArchipelagoError, batchesOf, wasEnabled } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import { isFuture } from '../history/order-doubts.ts';
 import { runIdOf } from '../history/timeline.ts';
@@ -259,7 +259,7 @@ class SiteRestorer {
     const { scope, withAccess, dryRun, request } = this;
     const { withRevokedAccess } = request;
     // Without the times of revocations, any grant that an open account lacks may have been revoked.
-    const isUnrecorded = withAccess && !withRevokedAccess && !supports(level, 'accessReset');
+    const isUnrecorded = withAccess && !withRevokedAccess && !wasEnabled(level, 'accessReset');
     const accounts = new Map<string, RestoredAccount>();
     for (const { name, accountId, isReserved } of this.tenants.values()) {
       const isInUse = !isReserved && !request.reuse?.includes(name);

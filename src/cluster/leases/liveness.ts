@@ -101,7 +101,6 @@ export class NodeLiveness {
         break;
       case 'level':
         channel?.notify('registry', { level: change.level });
-        channel?.notify('cacheStamp', { stamp: this.options.registry.cacheStamp });
         break;
       case 'collection':
         // This includes the GC cycles of other nodes, because each process has its own open descriptors.
@@ -123,7 +122,7 @@ export class NodeLiveness {
 
   private table(): RegistryTable {
     const { registry } = this.options;
-    const entries = registry.damageEntries() ?? [];
+    const entries = registry.damageEntries();
     const damage = { damageKeys: entries.filter(isDamageTracked).map(damageKey), healings: healingsOf(entries) };
     const { level, cacheStamp } = registry;
     return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level, cacheStamp, ...damage };

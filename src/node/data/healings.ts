@@ -24,14 +24,14 @@ export class Healings {
   }
 
   /** All blocks that were healed up to this stamp must have been evicted. */
-  setStamp(stamp: string | null): void {
+  setStamp(stamp: string): void {
     this.stamp = stamp;
-    this.store.diskCache?.setStamp(stamp === null ? null : `${this.clusterId}/${stamp}`);
+    this.store.diskCache?.setStamp(`${this.clusterId}/${stamp}`);
   }
 
   /** The registry has skipped to a state with this stamp, without notices of the changes in between. */
-  skipTo(stamp: string | null): void {
-    if (stamp === null || stamp !== this.stamp) this.evict();
+  skipTo(stamp: string): void {
+    if (stamp !== this.stamp) this.evict();
     this.setStamp(stamp);
   }
 }

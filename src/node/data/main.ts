@@ -265,7 +265,7 @@ function serveNbd(
 
 async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   const { notices, servers, kept, routes } = data();
-  data().healings.setStamp(table.cacheStamp ?? null);
+  data().healings.setStamp(table.cacheStamp);
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();

@@ -195,7 +195,7 @@ export function serviceMethods(
     ...inspectionMethods(data),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {
-      data().healings.skipTo(table.cacheStamp ?? null);
+      data().healings.skipTo(table.cacheStamp);
       data().notices.table(table);
     },
     registry: (notice) => data().notices.registry(notice),

@@ -3,7 +3,7 @@
  * with the volume, and is not inherited by a clone.
  */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { isHidden, quote } from '../names.ts';
@@ -32,7 +32,7 @@ export const accessCommands = {
       const granted = { ...grant, readOnly: grant.readOnly || kind === 'snapshot' };
       return update(state, volume, { access: [...others, granted].sort((a, b) => (a.client < b.client ? -1 : 1)) });
     },
-    FEATURES.accessGrants,
+    PAST_FEATURES.accessGrants,
   ),
 
   /** Also applies to a volume in the trash, whose grants a recovery may have to revoke. */
@@ -49,6 +49,6 @@ export const accessCommands = {
       }
       return state.putVolume({ ...volume, record: access.length === 0 ? record : { ...record, access } });
     },
-    FEATURES.accessGrants,
+    PAST_FEATURES.accessGrants,
   ),
 };

@@ -4,7 +4,7 @@
  * first user after it had none. A purge in progress gives the name a new id, which keeps `enrollUser` from taking it.
  */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
@@ -23,7 +23,7 @@ export const accountCommands = {
       for (const account of accounts) if (!state.accounts.has(account.name)) state.putAccount(account);
       return null;
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Names the id, so that an entry that commits late spares a later tenant. */
@@ -34,7 +34,7 @@ export const accountCommands = {
       if (state.accounts.get(name)?.accountId === accountId) state.removeAccount(name);
       return null;
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Changes no state. Events derive from the log, and these changes take place in the object index. */
@@ -42,7 +42,7 @@ export const accountCommands = {
     { account: z.string(), change: z.enum(['purged', 'quotaChanged']) },
     z.null(),
     () => null,
-    FEATURES.accountEvents,
+    PAST_FEATURES.accountEvents,
   ),
 
   /**
@@ -56,7 +56,7 @@ export const accountCommands = {
       user === null
         ? !state.hasUsers(account) && !state.accounts.get(account)?.reserved
         : state.user({ account, name: user }) === undefined,
-    FEATURES.vacantNames,
+    PAST_FEATURES.vacantNames,
   ),
 
   /** Takes a name for a restored account. `replaces` is the id that the proposer found to have no data. */
@@ -71,7 +71,7 @@ export const accountCommands = {
         throw otherTenant(name);
       return state.putAccount({ name, accountId, reserved: true });
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Adds the users that are missing, and returns them. The account keeps its id. `isLast` ends its reservation. */
@@ -92,7 +92,7 @@ export const accountCommands = {
         return state.putUser(sso && !state.linkedUser(sso) ? { ...user, sso } : user);
       });
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 };
 

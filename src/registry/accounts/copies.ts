@@ -1,7 +1,7 @@
 /** Commands for the accounts that were restored from another cluster, which may have changed them since. */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
@@ -30,7 +30,7 @@ export const accountCopyCommands = {
       }
       return null;
     },
-    FEATURES.restoredCopies,
+    PAST_FEATURES.restoredCopies,
   ),
 
   replaceRestoredUser: command(
@@ -46,7 +46,7 @@ export const accountCopyCommands = {
       state.putUser(sso && isFree ? { ...user, sso } : user);
       return null;
     },
-    FEATURES.restoredCopies,
+    PAST_FEATURES.restoredCopies,
   ),
 
   /** The name stays reserved for its tenant, to whom the next restore returns the users. */
@@ -62,6 +62,6 @@ export const accountCopyCommands = {
       state.putAccount({ ...account, reserved: true });
       return users.map((user) => user.name).sort();
     },
-    FEATURES.restoredCopies,
+    PAST_FEATURES.restoredCopies,
   ),
 };

@@ -3,7 +3,7 @@
  * nothing that a key has requested commits after its revocation.
  */
 import { z } from 'zod';
-import { CREDENTIAL_LIMITS, DEFAULT_KEY, FEATURES, REVOKED_HASH, SSO_KEY } from '../../base/index.ts';
+import { CREDENTIAL_LIMITS, DEFAULT_KEY, PAST_FEATURES, REVOKED_HASH, SSO_KEY } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
@@ -51,7 +51,7 @@ export const keyCommands = {
       if (plan?.removed) state.removeUser(plan.removed);
       return { byKey };
     },
-    FEATURES.namedKeys,
+    PAST_FEATURES.namedKeys,
   ),
 
   /** Ends all keys of an account's admins and members, and gives the admin `name` a new default key. */
@@ -69,7 +69,7 @@ export const keyCommands = {
         state.putUser(withOnlyKey(user, user.name === name ? keyHash : REVOKED_HASH, createdAtMs));
       return { byKey: acting?.keyName ?? null };
     },
-    FEATURES.namedKeys,
+    PAST_FEATURES.namedKeys,
   ),
 
   /** For recovery and adoption. It may leave the user without a key. */
@@ -82,7 +82,7 @@ export const keyCommands = {
       if (user && key) state.putUser(withoutKey(user, key.name));
       return { key: key?.name ?? null };
     },
-    FEATURES.namedKeys,
+    PAST_FEATURES.namedKeys,
   ),
 
   /** Adds a key of the lost history, unless `canAdoptKey` refuses it. */
@@ -95,7 +95,7 @@ export const keyCommands = {
       state.putUser(remember(withKeys(user, [...(user.keys ?? []), key]), key.id));
       return { key: key.name };
     },
-    FEATURES.namedKeys,
+    PAST_FEATURES.namedKeys,
   ),
 };
 

@@ -1,6 +1,6 @@
 /** What the files page shows of a user and hides from it. Neither gives any access. */
 import { z } from 'zod';
-import { FEATURES, PEOPLE_LIMITS } from '../../base/index.ts';
+import { PAST_FEATURES, PEOPLE_LIMITS } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { personProfile } from '../records.ts';
 
@@ -18,7 +18,7 @@ export const peopleCommands = {
       state.putUser({ ...user, sso: { ...user.sso, profile } });
       return { isRecorded: true };
     },
-    FEATURES.people,
+    PAST_FEATURES.people,
   ),
 
   /** At the limit, the share that was hidden first shows again. */
@@ -33,6 +33,6 @@ export const peopleCommands = {
       state.putUser(after.length === 0 ? user : { ...user, hiddenShares: after.slice(-PEOPLE_LIMITS.hiddenShares) });
       return null;
     },
-    FEATURES.people,
+    PAST_FEATURES.people,
   ),
 };

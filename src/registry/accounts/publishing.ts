@@ -1,6 +1,6 @@
 /** The publication of a snapshot with a token of the admin API. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { originOf, refusal, volumeOf } from '../lookup.ts';
 import { objectIndexCommands } from '../object-index.ts';
@@ -27,7 +27,7 @@ export const publishingCommands = {
         throw refusal('forbidden', 'the token may no longer publish the snapshot');
       return objectIndexCommands.keepSnapshot.execute(state, keep, term);
     },
-    FEATURES.tokenBuckets,
+    PAST_FEATURES.tokenBuckets,
   ),
 };
 

@@ -3,7 +3,7 @@
  * key therefore cannot end the sessions of another.
  */
 import { z } from 'zod';
-import { DAY_MS, FEATURES } from '../../base/index.ts';
+import { DAY_MS, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { type SessionRecord, sessionRecord, type User } from '../records.ts';
 import { keysOf } from './keys.ts';
@@ -22,7 +22,7 @@ export const sessionCommands = {
       if (user !== undefined && !isSignedOut(user, session)) state.putUser(withSignOut(user, session));
       return null;
     },
-    FEATURES.sessions,
+    PAST_FEATURES.sessions,
   ),
 };
 

@@ -1,6 +1,6 @@
 /** Links users to people at an OpenID Connect provider (ADR 60). A person has one user, and a user has one link. */
 import { z } from 'zod';
-import { FEATURES, REVOKED_HASH } from '../../base/index.ts';
+import { PAST_FEATURES, REVOKED_HASH } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { quote } from '../names.ts';
@@ -23,7 +23,7 @@ export const ssoCommands = {
       const hint = `first run \`archipelago account sso unlink ${user.account}:${user.name}\``;
       throw refusal('exists', `user ${quote(user.name)} is linked to subject ${quote(user.sso.subject)}`, hint);
     },
-    FEATURES.singleSignOn,
+    PAST_FEATURES.singleSignOn,
   ),
 
   /** Names the link, so that an entry that commits late spares a later one. */
@@ -35,7 +35,7 @@ export const ssoCommands = {
       const { sso, ...unlinked } = user;
       return sso?.id === linkId ? state.putUser(remember(unlinked, linkId)) : user;
     },
-    FEATURES.singleSignOn,
+    PAST_FEATURES.singleSignOn,
   ),
 
   /** Creates an account at a first sign-in. If another node has been faster, the result is the user of that one. */
@@ -54,6 +54,6 @@ export const ssoCommands = {
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
       return state.putUser(user);
     },
-    FEATURES.singleSignOn,
+    PAST_FEATURES.singleSignOn,
   ),
 };

@@ -1,6 +1,6 @@
 /** What the suspension of a user blocks. `users` always stands for all users of one account. */
 import { z } from 'zod';
-import { FEATURES, REVOKED_HASH } from '../../base/index.ts';
+import { PAST_FEATURES, REVOKED_HASH } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { quote } from '../names.ts';
@@ -15,7 +15,7 @@ export const suspensionCommands = {
     change,
     userRecord,
     (state, { atMs, ...name }) => state.putUser(withSuspension(userOf(state, name), true, atMs)),
-    FEATURES.userSuspension,
+    PAST_FEATURES.userSuspension,
   ),
 
   /** `suspendedAtMs` names the suspension, so that an entry that commits late spares a later one. */
@@ -28,7 +28,7 @@ export const suspensionCommands = {
       if (user.suspension?.changedAtMs === suspendedAtMs) return state.putUser(withSuspension(user, false, atMs));
       throw refusal('conflict', `user ${quote(user.name)} has just been suspended again`, 'repeat the command');
     },
-    FEATURES.userSuspension,
+    PAST_FEATURES.userSuspension,
   ),
 };
 

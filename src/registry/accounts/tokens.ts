@@ -1,6 +1,6 @@
 /** The tokens of the admin API, and their commands. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { quote } from '../names.ts';
@@ -60,7 +60,7 @@ export const tokenCommands = {
       }
       return state.putToken(token);
     },
-    FEATURES.tokens,
+    PAST_FEATURES.tokens,
   ),
 
   /** Names the token by its id, so an entry that commits late never revokes a later token of the same name. */
@@ -72,6 +72,6 @@ export const tokenCommands = {
       if (token === undefined) throw refusal('not-found', 'the token has been removed already');
       return state.removeToken(token);
     },
-    FEATURES.tokens,
+    PAST_FEATURES.tokens,
   ),
 };

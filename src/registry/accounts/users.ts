@@ -1,6 +1,6 @@
 /** Commands for the object gateway's users, each of which belongs to an account, and for cloning into an account. */
 import { z } from 'zod';
-import { ACCOUNT_LABEL, FEATURES } from '../../base/index.ts';
+import { ACCOUNT_LABEL, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { checkUserName, quote } from '../names.ts';
@@ -38,7 +38,7 @@ export const userCommands = {
       if (state.tokenSecret === null) state.putTokenSecret(tokenSecret);
       return state.putUser(user);
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
   /** Replaces all keys of a user by one. Tokens issued before `changedAtMs` become invalid. */
@@ -49,10 +49,15 @@ export const userCommands = {
       checkKeyHash(keyHash);
       return state.putUser(withOnlyKey(userOf(state, { account, name }), keyHash, changedAtMs));
     },
-    FEATURES.objects,
+    PAST_FEATURES.objects,
   ),
 
-  removeUser: command(identity, userRecord, (state, user) => state.removeUser(userOf(state, user)), FEATURES.objects),
+  removeUser: command(
+    identity,
+    userRecord,
+    (state, user) => state.removeUser(userOf(state, user)),
+    PAST_FEATURES.objects,
+  ),
 
   /** Invalidates all tokens. A cluster that never had a user has no secret, and gets none. */
   rotateSecret: command(
@@ -64,7 +69,7 @@ export const userCommands = {
       if (rotated) state.putTokenSecret(tokenSecret);
       return { rotated };
     },
-    FEATURES.secretRotation,
+    PAST_FEATURES.secretRotation,
   ),
 
   /**
@@ -81,7 +86,7 @@ export const userCommands = {
       state.putS3Secret(secret);
       return { secret, rotated: previous !== null };
     },
-    FEATURES.s3,
+    PAST_FEATURES.s3,
   ),
 
   /** Like `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */
@@ -93,7 +98,7 @@ export const userCommands = {
       const { id, labels } = volumeCommands.clone.execute(state, clone, term);
       return update(state, volumeOf(state, id), { labels: { ...labels, [ACCOUNT_LABEL]: account } });
     },
-    FEATURES.accountClones,
+    PAST_FEATURES.accountClones,
   ),
 };
 

@@ -1,6 +1,6 @@
 /** Commands for garbage collection (GC) of unreferenced objects. */
 
-import { ArchipelagoError, FEATURES } from '../../base/index.ts';
+import { ArchipelagoError, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { pendingReservation } from '../generations.ts';
 import { ownedVolume, update } from '../lookup.ts';
@@ -48,7 +48,7 @@ export const gcCommands = {
       if (place <= 0 || pendingReservation(record) !== null) return record;
       return update(state, volume, { openGenerations: record.openGenerations.slice(place) });
     },
-    FEATURES.gcPreparation,
+    PAST_FEATURES.gcPreparation,
   ),
 
   /** Returns the number of the next cycle. A running cycle may already have passed the caller's garbage. */
@@ -92,7 +92,7 @@ export const gcCommands = {
       const { running } = before;
       return running?.cycle === cycle ? state.putGc({ ...before, running: { ...running, position } }) : before;
     },
-    FEATURES.gcScopes,
+    PAST_FEATURES.gcScopes,
   ),
 
   finishCollection: command(

@@ -1,7 +1,7 @@
 /** Removal records: the maps that were removed, and whose garbage a scoped GC cycle has yet to delete. */
 
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { logEpochOf, logOf } from '../generations.ts';
 import { incarnationOf } from '../incarnations.ts';
@@ -76,6 +76,6 @@ export const removalCommands = {
         ...(hasLeftovers && outcome !== 'cancelled' && { hasLeftovers: true as const }),
       });
     },
-    FEATURES.gcScopes,
+    PAST_FEATURES.gcScopes,
   ),
 };

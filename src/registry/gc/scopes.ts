@@ -6,7 +6,7 @@
  * Every command that gives a new record the root of another must use `scopeOfClone` or copy that record's `gcScope`.
  * Otherwise GC deletes the new record's data.
  */
-import { type Generation, type PageRef, supports, type VolumeId } from '../../base/index.ts';
+import { type Generation, type PageRef, type VolumeId, wasEnabled } from '../../base/index.ts';
 import { incarnationOf } from '../incarnations.ts';
 import { refusal } from '../lookup.ts';
 import type { GcScope, VolumeRecord } from '../records.ts';
@@ -24,7 +24,7 @@ export function scopeIdOf({ path }: GcScope): VolumeId {
 
 /** The functions below must be called directly before the new record gets its id. */
 export function scopeOfNewVolume(state: State): ScopeField {
-  return supports(state.level, 'gcScopes') ? { gcScope: newScope(state, []) } : {};
+  return wasEnabled(state.level, 'gcScopes') ? { gcScope: newScope(state, []) } : {};
 }
 
 export function scopeOfSnapshot({ gcScope }: VolumeRecord): ScopeField {
@@ -40,7 +40,7 @@ export function scopeOfClone(state: State, { id, gcScope }: VolumeRecord): Scope
  * clone is a descendant of that snapshot.
  */
 export function scopeOfObjectClone(state: State, generation: Generation, root: PageRef | null): ScopeField {
-  if (!supports(state.level, 'gcScopes') || root === null) return scopeOfNewVolume(state);
+  if (!wasEnabled(state.level, 'gcScopes') || root === null) return scopeOfNewVolume(state);
   if (root.generation === generation) return { gcScope: { ...newScope(state, []), source: 'object' } };
   // No scoped cycle deletes anything that an earlier incarnation wrote.
   if (incarnationOf(root.generation) !== incarnationOf(generation)) return {};

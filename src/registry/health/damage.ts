@@ -3,7 +3,7 @@
  * evict a healed block from its caches, however late it applies the change. An entry keeps no block from GC.
  */
 import { z } from 'zod';
-import { FEATURES, hex16, supports } from '../../base/index.ts';
+import { hex16, PAST_FEATURES, wasEnabled } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { counter, type Frozen, generation } from '../records.ts';
 import type { State } from '../state.ts';
@@ -54,8 +54,8 @@ export const isDamageTracked = ({ isHealed, samples }: DamageEntry): boolean => 
 export type Healing = Pick<DamageEntry, 'generation' | 'index' | 'nextVolumeId'>;
 
 /** Omits the samples, and the blocks that were never healed. */
-export const healingsOf = (entries: readonly DamageEntry[] | null): Healing[] =>
-  (entries ?? []).flatMap(({ generation, index, nextVolumeId }) =>
+export const healingsOf = (entries: readonly DamageEntry[]): Healing[] =>
+  entries.flatMap(({ generation, index, nextVolumeId }) =>
     nextVolumeId === undefined ? [] : { generation, index, nextVolumeId },
   );
 
@@ -88,7 +88,7 @@ export const damageCommands = {
         });
         return before?.isHealed === false ? [] : [entry];
       }),
-    FEATURES.damageRecord,
+    PAST_FEATURES.damageRecord,
   ),
 
   /** A scrub has found the blocks in a map. Unlike `recordDamage`, this cannot undo a concurrent healing. */
@@ -102,7 +102,7 @@ export const damageCommands = {
       }
       return [];
     },
-    FEATURES.damageRecord,
+    PAST_FEATURES.damageRecord,
   ),
 
   /** The store has the right content again. Nodes evict each block, even one for which the record has no space. */
@@ -118,10 +118,10 @@ export const damageCommands = {
         if (!fits) state.dropDamage(entry);
         return before?.isHealed ? [] : [entry];
       });
-      if (supports(state.level, 'cacheStamps')) state.countEviction();
+      if (wasEnabled(state.level, 'cacheStamps')) state.countEviction();
       return healed;
     },
-    FEATURES.damageRecord,
+    PAST_FEATURES.damageRecord,
   ),
 
   /**
@@ -135,7 +135,7 @@ export const damageCommands = {
       state.countEviction(dropId);
       return null;
     },
-    FEATURES.cacheStamps,
+    PAST_FEATURES.cacheStamps,
   ),
 };
 

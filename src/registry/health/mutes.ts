@@ -1,6 +1,6 @@
 /** Mutes of health findings. Each code has at most one, so expired ones need no cleanup. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { checkTime } from '../names.ts';
 import { counter, type Frozen, time } from '../records.ts';
@@ -26,7 +26,7 @@ export const healthMuteCommands = {
       checkTime(mute.mutedUntil);
       return state.putMute(mute);
     },
-    FEATURES.healthMutes,
+    PAST_FEATURES.healthMutes,
   ),
 
   /** Returns the removed mute, or null if there was none. */
@@ -34,6 +34,6 @@ export const healthMuteCommands = {
     { code: z.string() },
     healthMute.nullable(),
     (state, { code }) => state.removeMute(code),
-    FEATURES.healthMutes,
+    PAST_FEATURES.healthMutes,
   ),
 };

@@ -1,6 +1,6 @@
 /** The state of the scrub, which verifies stored data. It is in the registry so that any leader can continue a run. */
 import { z } from 'zod';
-import { FEATURES, supports } from '../../base/index.ts';
+import { PAST_FEATURES, wasEnabled } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkTime } from '../names.ts';
@@ -95,11 +95,11 @@ export const scrubCommands = {
       const { running } = before;
       if (running !== null && isPeriodic) return before.run;
       if (running?.isPeriodic === false) return state.putScrub({ ...before, running: { ...running, error: null } }).run;
-      const ids = supports(state.level, 'scrubIds') && { nextVolumeId: state.nextNumbers().nextVolumeId };
+      const ids = wasEnabled(state.level, 'scrubIds') && { nextVolumeId: state.nextNumbers().nextVolumeId };
       const started = { startedAt, isPeriodic, ...ids, progress: SCRUB_START, error: null };
       return state.putScrub({ ...before, run: before.run + 1, running: started, canceledAt: null }).run;
     },
-    FEATURES.scrub,
+    PAST_FEATURES.scrub,
   ),
 
   /** The progress is absolute, so a late command of a previous leader only makes the run repeat some work. */
@@ -108,7 +108,7 @@ export const scrubCommands = {
     counter,
     (state, { run, progress, error }) =>
       state.putScrub({ ...state.scrub(), running: { ...runningScrub(state, run), progress, error } }).run,
-    FEATURES.scrub,
+    PAST_FEATURES.scrub,
   ),
 
   finishScrub: command(
@@ -121,7 +121,7 @@ export const scrubCommands = {
       dropUnusedDamage(state);
       return state.putScrub({ ...state.scrub(), running: null, last }).run;
     },
-    FEATURES.scrub,
+    PAST_FEATURES.scrub,
   ),
 
   cancelScrub: command(
@@ -132,7 +132,7 @@ export const scrubCommands = {
       runningScrub(state, run);
       return state.putScrub({ ...state.scrub(), running: null, canceledAt }).run;
     },
-    FEATURES.scrub,
+    PAST_FEATURES.scrub,
   ),
 };
 

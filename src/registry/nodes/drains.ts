@@ -2,7 +2,7 @@
  * Commands for drained nodes. Each carries the number of the node's resumptions that its sender has seen, so a late
  * drain cannot undo a resumption, and a repeated resumption cannot undo a later drain.
  */
-import { ArchipelagoError, FEATURES } from '../../base/index.ts';
+import { ArchipelagoError, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { quote } from '../names.ts';
@@ -27,7 +27,7 @@ export const drainCommands = {
       if (known.livenessEpoch !== livenessEpoch || resumptionsOf(known) !== resumptions) throw drainEndedError(name);
       return known.drained ? known : state.putNode({ ...known, drained: 'until-restart' });
     },
-    FEATURES.maintenance,
+    PAST_FEATURES.maintenance,
   ),
 
   beginMaintenance: command(
@@ -38,7 +38,7 @@ export const drainCommands = {
       if (resumptionsOf(known) !== resumptions) throw drainEndedError(name);
       return known.drained === 'maintenance' ? known : state.putNode({ ...known, drained: 'maintenance' });
     },
-    FEATURES.maintenance,
+    PAST_FEATURES.maintenance,
   ),
 
   /** Counts even if the record shows no drain, because the node may not have published it yet. */
@@ -51,7 +51,7 @@ export const drainCommands = {
       const { drained: _, ...resumed } = known;
       return state.putNode({ ...resumed, resumptions: resumptions + 1 });
     },
-    FEATURES.maintenance,
+    PAST_FEATURES.maintenance,
   ),
 };
 

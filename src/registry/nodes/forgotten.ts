@@ -9,7 +9,7 @@
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { update } from '../lookup.ts';
 import { setClientNode } from '../ownership/client-nodes.ts';
@@ -39,7 +39,7 @@ export const forgettingCommands = {
       if (forgotten.size > 0) dropFromVolumes(state, forgotten);
       return [...forgotten];
     },
-    FEATURES.forgottenNodes,
+    PAST_FEATURES.forgottenNodes,
   ),
 };
 

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { FEATURES, type LivenessEpoch, plural, refuseProblem, supports, zoneProblem } from '../../base/index.ts';
+import { type LivenessEpoch, PAST_FEATURES, plural, refuseProblem, wasEnabled, zoneProblem } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { FIRST_LEVEL, supportsLevel, versionOf } from '../levels.ts';
 import { refusal } from '../lookup.ts';
@@ -62,7 +62,7 @@ export const membershipCommands = {
       const { zone: oldZone = null, voter: oldVoter = true, neverVoted, ...rest } = known;
       if (oldZone === zone && oldVoter === voter) return known;
       // The leader promotes only a node that has started, and then sees this setting too.
-      const isNew = known.livenessEpoch === NEVER_STARTED && supports(state.level, 'forgottenNodes');
+      const isNew = known.livenessEpoch === NEVER_STARTED && wasEnabled(state.level, 'forgottenNodes');
       return state.putNode({
         ...rest,
         ...(zone !== null && { zone }),
@@ -70,7 +70,7 @@ export const membershipCommands = {
         ...(!voter && (neverVoted || isNew) && { neverVoted: true }),
       });
     },
-    FEATURES.placement,
+    PAST_FEATURES.placement,
   ),
 
   recordHost: command(
@@ -81,7 +81,7 @@ export const membershipCommands = {
       if (known === undefined) throw refusal('not-found', `there is no node ${quote(name)}`);
       return known.host === host ? known : state.putNode({ ...known, host });
     },
-    FEATURES.hostNames,
+    PAST_FEATURES.hostNames,
   ),
 
   invite: command({ invitation, nowMs: counter }, invitation, (state, { invitation, nowMs }) => {
@@ -121,7 +121,7 @@ export const membershipCommands = {
       state.removeInvitation(id);
       return found;
     },
-    FEATURES.invitationRevocation,
+    PAST_FEATURES.invitationRevocation,
   ),
 
   /** Adds a node that presents an invitation. Idempotent for the same node until its first start. */
@@ -158,7 +158,7 @@ export const membershipCommands = {
       if (found.expiresAtMs <= command.nowMs) {
         throw refusal('forbidden', 'the invitation has expired', 'make another one with `archipelago cluster invite`');
       }
-      const maxNodes = supports(state.level, 'largeClusters') ? LARGE_CLUSTER_NODES : SMALL_CLUSTER_NODES;
+      const maxNodes = wasEnabled(state.level, 'largeClusters') ? LARGE_CLUSTER_NODES : SMALL_CLUSTER_NODES;
       if (state.allNodes().length >= maxNodes)
         throw refusal('conflict', `a cluster has at most ${maxNodes} nodes`, 'remove one first');
       state.removeInvitation(found.id);
@@ -205,7 +205,7 @@ export const membershipCommands = {
       sealLostVolumes(state, name);
       const { peerId, controlAddresses } = record ?? command;
       const neverVoted =
-        supports(state.level, 'forgottenNodes') && (record?.neverVoted || record?.livenessEpoch === NEVER_STARTED);
+        wasEnabled(state.level, 'forgottenNodes') && (record?.neverVoted || record?.livenessEpoch === NEVER_STARTED);
       return state.removeNode({ name, peerId, controlAddresses, ...(neverVoted && { neverVoted }) });
     },
   ),

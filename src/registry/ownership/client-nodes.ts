@@ -3,7 +3,7 @@
  * stands in for a node that does not (ADR 36).
  */
 import { z } from 'zod';
-import { FEATURES, supports, type VolumeId } from '../../base/index.ts';
+import { PAST_FEATURES, type VolumeId, wasEnabled } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { liveNode } from '../lookup.ts';
 import { livenessEpoch, node, volumeId } from '../records.ts';
@@ -20,14 +20,14 @@ export const clientNodeCommands = {
       for (const id of detached) setClientNode(state, id, node, false);
       return null;
     },
-    FEATURES.clientNodes,
+    PAST_FEATURES.clientNodes,
   ),
 };
 
 /** Ignores a volume that was removed. */
 export function setClientNode(state: State, id: VolumeId, node: string, hasClients: boolean): void {
   const before = state.clientNodesOf(id);
-  if (!supports(state.level, 'clientNodes') || before.includes(node) === hasClients) return;
+  if (!wasEnabled(state.level, 'clientNodes') || before.includes(node) === hasClients) return;
   state.annotateVolume(id, { clientNodes: hasClients ? [...before, node] : before.filter((each) => each !== node) });
 }
 

@@ -1,7 +1,7 @@
 /** Commands for open modes and locks. A hold records which nodes have a volume open, and in which mode. */
 
 import { z } from 'zod';
-import { FEATURES, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
+import { type LivenessEpoch, PAST_FEATURES, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { liveNode, mutableVolume, refusal, update, volumeOf, writableVolume } from '../lookup.ts';
 import { quote } from '../names.ts';
@@ -32,7 +32,7 @@ export const holdCommands = {
     { id: volumeId, node, livenessEpoch, shared: z.boolean(), sticky: z.boolean(), force: z.boolean() },
     volumeRecord,
     (state, command) => openVolume(state, { ...command, counted: true }),
-    FEATURES.firmLocks,
+    PAST_FEATURES.firmLocks,
   ),
 
   close: command({ id: volumeId, node }, volumeRecord, (state, { id, node }) => {
@@ -104,7 +104,7 @@ export const holdCommands = {
       if (client === null) clearClientNodes(state, id);
       return update(state, volume, { disconnected, ...sealingAllOwners(state, volume.record) });
     },
-    FEATURES.firmLocks,
+    PAST_FEATURES.firmLocks,
   ),
 };
 

@@ -3,7 +3,7 @@
  * any node, so the registry keeps it until a flush has reported the error.
  */
 
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { mutableVolume, ownedVolume, refusal, update } from '../lookup.ts';
 import { epoch, time, volumeId, volumeRecord } from '../records.ts';
@@ -23,7 +23,7 @@ export const lostWriteCommands = {
         lostWrites: { epoch: command.lostEpoch, noticedAt: command.noticedAt, told: false },
       });
     },
-    FEATURES.lostWrites,
+    PAST_FEATURES.lostWrites,
   ),
 
   /** Records that a client's flush has reported the loss. Clients that were attached earlier still get the error. */
@@ -36,6 +36,6 @@ export const lostWriteCommands = {
       if (known?.epoch !== command.lostEpoch || known.told) return volume.record;
       return update(state, volume, { lostWrites: { ...known, told: true } });
     },
-    FEATURES.lostWrites,
+    PAST_FEATURES.lostWrites,
   ),
 };

@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import { FEATURES, type VolumeId } from '../../base/index.ts';
+import { PAST_FEATURES, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { liveNode, update, volumeOf } from '../lookup.ts';
 import { isHidden } from '../names.ts';
@@ -37,7 +37,7 @@ export const namedWriterCommands = {
       for (const note of notes) applyNote(state, node, note);
       return null;
     },
-    FEATURES.namedWriters,
+    PAST_FEATURES.namedWriters,
   ),
 
   /** Ends the reservation of a former name. Its writers stay on record, so that their nodes do not reserve it again. */
@@ -52,7 +52,7 @@ export const namedWriterCommands = {
       // An isolated owner would serve new clients under that name.
       return update(state, volume, { writers, ...sealingExpiredOwners(record) });
     },
-    FEATURES.namedWriters,
+    PAST_FEATURES.namedWriters,
   ),
 };
 

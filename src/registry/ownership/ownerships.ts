@@ -3,7 +3,7 @@
  * store, the volume is unclean and the next owner must fence.
  */
 import { z } from 'zod';
-import { FEATURES, type LivenessEpoch } from '../../base/index.ts';
+import { type LivenessEpoch, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { withOpen } from '../generations.ts';
 import { liveNode, nextEpoch, ownableVolume, ownedVolume, refusal, staleEpoch } from '../lookup.ts';
@@ -33,7 +33,7 @@ export const ownershipCommands = {
   acquire: acquisition(true),
 
   /** Like `acquire`, even if another node holds the lock. The owner still refuses the writes that the lock excludes. */
-  acquireForGc: acquisition(false, FEATURES.gcPreparation),
+  acquireForGc: acquisition(false, PAST_FEATURES.gcPreparation),
 
   handOver: command(
     { id: volumeId, epoch, to: node, toLivenessEpoch: livenessEpoch },

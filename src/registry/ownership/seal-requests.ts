@@ -3,7 +3,7 @@
  * same entry, so that the leader can seal the log if the command's node dies.
  */
 
-import { supports } from '../../base/index.ts';
+import { wasEnabled } from '../../base/index.ts';
 import { nextEpoch, update } from '../lookup.ts';
 import type { VolumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
@@ -11,7 +11,7 @@ import type { State } from '../state.ts';
 type SealFields = Pick<VolumeRecord, 'sealBelow' | 'expiredOwners'>;
 
 function mayServeWithoutLease(state: State, { kind, clean }: VolumeRecord): boolean {
-  return supports(state.level, 'seals') && kind === 'volume' && !clean;
+  return wasEnabled(state.level, 'seals') && kind === 'volume' && !clean;
 }
 
 /** Requests a seal for the current owner and all previous ones. */

@@ -2,7 +2,7 @@
  * Adoption: re-registering, from a registry backup, the volumes that an earlier incarnation of the cluster left in the
  * store. Volume ids are kept because they name objects in the store. They cannot collide with ids of this incarnation.
  */
-import { type Epoch, FEATURES } from '../../base/index.ts';
+import { type Epoch, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
 import { checkBlockSize, checkSize, checkTime } from '../names.ts';
@@ -65,7 +65,7 @@ export const adoptionCommands = {
       const { writers: _, ...adopted } = volume;
       return state.putVolume({ record: { ...adopted, ...unused, epoch, clean: isSnapshot }, acquired: null });
     },
-    FEATURES.recovery,
+    PAST_FEATURES.recovery,
   ),
 
   /** Ends adoption and resumes GC. */
@@ -79,7 +79,7 @@ export const adoptionCommands = {
       suspendPruning(state);
       return state.putGc({ ...collection, wanted: collection.cycle + 1 });
     },
-    FEATURES.recovery,
+    PAST_FEATURES.recovery,
   ),
 };
 

@@ -4,7 +4,7 @@
  * and a log that ends earlier is corrupt.
  */
 
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { mutableVolume, ownedVolume, refusal, staleEpoch, update } from '../lookup.ts';
 import { epoch, type LogEnd, logEnd, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
@@ -23,7 +23,7 @@ export const logCommands = {
     { id: volumeId, epoch, end: logEnd },
     volumeRecord,
     (state, { id, epoch, end }) => update(state, ownedVolume(state, id, epoch), { logEnd: end }),
-    FEATURES.logEnds,
+    PAST_FEATURES.logEnds,
   ),
 
   /**
@@ -40,7 +40,7 @@ export const logCommands = {
       if (epoch !== volume.record.epoch) throw staleEpoch(volume.record, epoch);
       return update(state, volume, { logEnd: null });
     },
-    FEATURES.logEnds,
+    PAST_FEATURES.logEnds,
   ),
 };
 

@@ -3,7 +3,7 @@
  * volumes that this registry lacks, and later epochs of those that it has. Each incarnation of a cluster therefore
  * allocates from its own range of numbers.
  */
-import { type Epoch, FEATURES } from '../../base/index.ts';
+import { type Epoch, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { dropRemovalsBefore } from '../gc/removals.ts';
 import { INCARNATION_RANGE, incarnationOf } from '../incarnations.ts';
@@ -62,6 +62,6 @@ export const recoveryCommands = {
       for (const name of [...state.accounts.keys()].sort()) state.removeAccount(name);
       return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
-    FEATURES.recovery,
+    PAST_FEATURES.recovery,
   ),
 };

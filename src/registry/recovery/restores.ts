@@ -3,7 +3,7 @@
  * snapshots. Those are imports too: they are hidden, and disappear with their importer unless they are published.
  */
 import { z } from 'zod';
-import { ACCOUNT_LABEL, type Epoch, FEATURES } from '../../base/index.ts';
+import { ACCOUNT_LABEL, type Epoch, PAST_FEATURES } from '../../base/index.ts';
 import { MAX_GRANTS } from '../accounts/access.ts';
 import { command } from '../command.ts';
 import { INCARNATION_RANGE } from '../incarnations.ts';
@@ -79,7 +79,7 @@ export const restoreCommands = {
       if (count > 0) state.skipVolumeIds(count);
       return null;
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Without `hasOrigin`, a snapshot provides only blocks: the volume joins its GC scope, but not its family. */
@@ -108,7 +108,7 @@ export const restoreCommands = {
       // A backup does not record whether its volume has ever had an account.
       return state.putVolume({ record: withoutMark(record), acquired: null });
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Makes imports visible under their names and with their settings, all or none. */
@@ -122,7 +122,7 @@ export const restoreCommands = {
       for (const member of members) checkPublication(state, member);
       return members.map((member) => applySettings(state, member));
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 };
 

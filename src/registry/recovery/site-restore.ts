@@ -1,6 +1,6 @@
 /** The record of the last site restore. Until the operator confirms it, nothing restored may delete data. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { tokenCommands, tokenRecord } from '../accounts/tokens.ts';
 import { command } from '../command.ts';
 import { refusal } from '../lookup.ts';
@@ -47,7 +47,7 @@ export const siteRestoreCommands = {
         adoptedClusterIds: adoptedClusterIds.filter((id) => id !== clusterId),
       });
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Returns null for a token that was restored before. */
@@ -62,7 +62,7 @@ export const siteRestoreCommands = {
       state.putSiteRestore({ ...restore, tokenIds: withIds(restore.tokenIds, [token.tokenId]) });
       return token;
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Has no effect if another restore has begun since, which may have another source. */
@@ -75,7 +75,7 @@ export const siteRestoreCommands = {
       if (restore.isComplete || restore.startedAt !== startedAt) return restore;
       return state.putSiteRestore({ ...restore, isComplete: true });
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 
   /** Names the restore by its start, so that an entry that commits late never confirms a later one. */
@@ -90,6 +90,6 @@ export const siteRestoreCommands = {
       if (restore.isConfirmed && adoptedClusterIds.at(-1) === restore.adoptedClusterIds.at(-1)) return restore;
       return state.putSiteRestore({ ...restore, isConfirmed: true, scheduleIds: [], adoptedClusterIds });
     },
-    FEATURES.siteBackups,
+    PAST_FEATURES.siteBackups,
   ),
 };

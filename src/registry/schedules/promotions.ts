@@ -1,6 +1,6 @@
 /** What a primary records when a standby has taken over the volumes of one of its schedules. */
 import { z } from 'zod';
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { checkTime } from '../names.ts';
 import { knownPromotion, promotionNotice, type Schedule, scheduleRecord } from './records.ts';
@@ -24,7 +24,7 @@ export const promotionCommands = {
       const all = known ? promotions : [...promotions, { ...promotion, isAccepted: false }].slice(-MAX_PROMOTIONS);
       return state.putSchedule({ ...schedule, paused: true, promotions: all });
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** Names the promotions, so that an entry that commits late never accepts a later one. */
@@ -39,7 +39,7 @@ export const promotionCommands = {
       if (promotions === undefined) return schedule;
       return keepAcceptedPromotions(state, state.putSchedule({ ...schedule, promotions }));
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** Needs no schedule, which an operator may have removed before the failback. */
@@ -50,7 +50,7 @@ export const promotionCommands = {
       for (const promotion of promotions) state.putPromotion(promotion);
       return null;
     },
-    FEATURES.knownPromotions,
+    PAST_FEATURES.knownPromotions,
   ),
 };
 

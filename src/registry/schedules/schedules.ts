@@ -3,7 +3,7 @@
  * that a run starts once, takes one snapshot of each volume, and prunes only snapshots of its own schedule.
  */
 import { z } from 'zod';
-import { FEATURES, supports, type VolumeId } from '../../base/index.ts';
+import { PAST_FEATURES, type VolumeId, wasEnabled } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
@@ -42,7 +42,7 @@ export const scheduleCommands = {
       checkNewSchedule(state.schedules, schedule);
       return state.putSchedule({ ...schedule, runningSince: null, last: null, lastSuccessAt: null });
     },
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   /** The form of `changeSchedule` below level 5. Null leaves a setting unchanged. */
@@ -54,7 +54,7 @@ export const scheduleCommands = {
       const { pruningSuspended: _, ...confirmed } = schedule;
       return state.putSchedule({ ...(keep === null ? schedule : { ...confirmed, keep }), cron: cron ?? schedule.cron });
     },
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   /** The schedule keeps its id, so it still prunes what it has made. */
@@ -62,7 +62,7 @@ export const scheduleCommands = {
     { scheduleId, set: scheduleSettings, clear: z.array(optionalSetting) },
     scheduleRecord,
     (state, { scheduleId, set, clear }) => state.putSchedule(withSettings(scheduleOf(state, scheduleId), set, clear)),
-    FEATURES.scheduleOptions,
+    PAST_FEATURES.scheduleOptions,
   ),
 
   pauseSchedule: command(
@@ -72,7 +72,7 @@ export const scheduleCommands = {
       const schedule = scheduleOf(state, scheduleId);
       return schedule.paused ? schedule : state.putSchedule({ ...schedule, paused: true });
     },
-    FEATURES.scheduleOptions,
+    PAST_FEATURES.scheduleOptions,
   ),
 
   resumeSchedule: command(
@@ -83,14 +83,14 @@ export const scheduleCommands = {
       checkTime(resumedAt);
       return paused ? state.putSchedule({ ...schedule, resumedAt }) : schedule;
     },
-    FEATURES.scheduleOptions,
+    PAST_FEATURES.scheduleOptions,
   ),
 
   removeSchedule: command(
     { scheduleId },
     scheduleRecord,
     (state, { scheduleId }) => state.removeSchedule(keepAcceptedPromotions(state, scheduleOf(state, scheduleId))),
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   /** `after` is the latest start in the proposer's registry, so only one of two leaders starts a run that is due. */
@@ -98,7 +98,7 @@ export const scheduleCommands = {
     { run: scheduleRun, after: time },
     scheduleRecord,
     (state, { run, after }) => state.putSchedule(withRun(state, run, after)),
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   /** Like `beginRun`, for a backup run that no operator waits for. It may omit slow groups. */
@@ -106,7 +106,7 @@ export const scheduleCommands = {
     { run: scheduleRun, after: time },
     scheduleRecord,
     (state, { run, after }) => state.putSchedule({ ...withRun(state, run, after), isAutomatic: true }),
-    FEATURES.backgroundBackups,
+    PAST_FEATURES.backgroundBackups,
   ),
 
   finishRun: command(
@@ -117,7 +117,7 @@ export const scheduleCommands = {
       checkTime(finishedAt);
       // A sweep may have ended during a run that only passes on the verification of its start.
       const isPassedOn = outcome.verification?.at !== run.startedAt && schedule.verifyDays !== 0;
-      const verification = supports(state.level, 'backgroundBackups') && isPassedOn && schedule.last?.verification;
+      const verification = wasEnabled(state.level, 'backgroundBackups') && isPassedOn && schedule.last?.verification;
       return state.putSchedule({
         ...schedule,
         runningSince: null,
@@ -125,7 +125,7 @@ export const scheduleCommands = {
         lastSuccessAt: outcome.failures.length === 0 && !outcome.busy ? finishedAt : schedule.lastSuccessAt,
       });
     },
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   /** Records a sweep that continues after its run, or its end. `errors` is null once it has succeeded. */
@@ -150,7 +150,7 @@ export const scheduleCommands = {
         ...(errors && { unfinishedSweep: { targetId, startedAt, errors } }),
       });
     },
-    FEATURES.backgroundBackups,
+    PAST_FEATURES.backgroundBackups,
   ),
 
   /** Amends the verification of the last run. It has no effect if that was of another target. */
@@ -163,7 +163,7 @@ export const scheduleCommands = {
       if (last?.verification?.targetId !== damage.targetId) return schedule;
       return state.putSchedule({ ...schedule, last: { ...last, verification: { ...last.verification, ...damage } } });
     },
-    FEATURES.scheduleOptions,
+    PAST_FEATURES.scheduleOptions,
   ),
 
   /** Like `snapshot`. The same command records the run, so no crash leaves a snapshot without its schedule. */
@@ -175,7 +175,7 @@ export const scheduleCommands = {
       refuseSecondSnapshot(state, fields.id, run);
       return markScheduled(state, volumeCommands.snapshot.execute(state, fields, term), run);
     },
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   scheduledGroup: command(
@@ -187,7 +187,7 @@ export const scheduleCommands = {
       const snapshots = groupSnapshotCommands.snapshotGroup.execute(state, fields, term);
       return snapshots.map((snapshot) => markScheduled(state, snapshot, run));
     },
-    FEATURES.scheduleOptions,
+    PAST_FEATURES.scheduleOptions,
   ),
 
   /** The form of `pruneSnapshots` below level 5. It removes nothing until the run has taken its own snapshot. */
@@ -201,7 +201,7 @@ export const scheduleCommands = {
       const hasOwn = snapshotOfRun(siblingsOf(state, schedule, id), run) !== undefined;
       return hasOwn && isPrunable(state, schedule, id) ? state.removeVolume(id) : null;
     },
-    FEATURES.schedules,
+    PAST_FEATURES.schedules,
   ),
 
   /**
@@ -217,7 +217,7 @@ export const scheduleCommands = {
       if (!ids.every((id) => isPrunable(state, schedule, id))) return [];
       return Array.from(new Set(ids), (id) => state.removeVolume(id));
     },
-    FEATURES.scheduleOptions,
+    PAST_FEATURES.scheduleOptions,
   ),
 };
 
@@ -237,7 +237,7 @@ export function checkNewSchedule(schedules: ReadonlyMap<string, Schedule>, sched
 
 /** Copies them to the entries that outlast the schedule, and returns it. */
 export function keepAcceptedPromotions(state: State, schedule: Schedule): Schedule {
-  if (supports(state.level, 'knownPromotions'))
+  if (wasEnabled(state.level, 'knownPromotions'))
     for (const promotion of schedule.promotions ?? []) if (promotion.isAccepted) state.putPromotion(promotion);
   return schedule;
 }

@@ -5,7 +5,7 @@
  */
 
 import { z } from 'zod';
-import { FEATURES, type VolumeId } from '../../base/index.ts';
+import { PAST_FEATURES, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
@@ -77,7 +77,7 @@ export const standbyCommands = {
       };
       return state.putStandby({ ...standby, ...progress, promotion: null });
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** The current replicas stay, so that a later standby of the same schedule continues from them. */
@@ -90,7 +90,7 @@ export const standbyCommands = {
       state.removeStandby();
       return standby;
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** Returns the number that `finishedPass` will reach. */
@@ -101,10 +101,10 @@ export const standbyCommands = {
       const standby = standbyOf(state, standbyId);
       return state.putStandby({ ...standby, wantedPass: standby.wantedPass + 1 }).wantedPass;
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
-  reportStandby: command(report.shape, standbyRecord, applyReport, FEATURES.standby),
+  reportStandby: command(report.shape, standbyRecord, applyReport, PAST_FEATURES.standby),
 
   /** A promotion keeps the last backlog, from which each repetition names what it omits. */
   reportBacklog: command(
@@ -115,7 +115,7 @@ export const standbyCommands = {
       if (standby.promotion === null) state.putStandby({ ...standby, backlog });
       return null;
     },
-    FEATURES.standbyProgress,
+    PAST_FEATURES.standbyProgress,
   ),
 
   limitStandby: command(
@@ -126,7 +126,7 @@ export const standbyCommands = {
       state.putStandby({ ...standby, ...(bytesPerSecond ? { bytesPerSecond } : {}) });
       return null;
     },
-    FEATURES.standbyProgress,
+    PAST_FEATURES.standbyProgress,
   ),
 
   /** Makes a hidden snapshot the only partial replica of its volume, so that it outlasts its session. */
@@ -144,7 +144,7 @@ export const standbyCommands = {
       state.putVolume({ ...volume, record: { ...record, name: replicaName(record), importer: null, protected: true } });
       return null;
     },
-    FEATURES.standbyProgress,
+    PAST_FEATURES.standbyProgress,
   ),
 
   /** Describes a hidden snapshot, or moves a current replica to a newer backup with the same data. */
@@ -167,7 +167,7 @@ export const standbyCommands = {
       state.putVolume({ ...volume, record: { ...record, ...protection, replica: { ...replica, state: 'current' } } });
       return null;
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /**
@@ -198,7 +198,7 @@ export const standbyCommands = {
       }
       return null;
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** After the promotion, only those that have a volume can retire. */
@@ -213,7 +213,7 @@ export const standbyCommands = {
       retirePartials(state, standby, ({ id }) => ids.includes(id));
       return null;
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** Clones replicas for a drill, all or none, so that the members of a group show one instant. */
@@ -237,7 +237,7 @@ export const standbyCommands = {
         return state.putVolume({ ...volumeOf(state, clone.id), record: { ...clone, labels: sortedLabels(labels) } }).id;
       });
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   beginPromotion: command(
@@ -260,7 +260,7 @@ export const standbyCommands = {
         promotion: { promotedAt, isRecorded: false, earlierIds: earlierIds.sort() },
       });
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 
   /** Creates the volume of the replica `volume.id`, once. */
@@ -282,7 +282,7 @@ export const standbyCommands = {
       state.putVolume({ ...clone, record: { ...clone.record, ...promotedLineage(state, record) } });
       return applySettings(state, { ...volume, id });
     },
-    FEATURES.standby,
+    PAST_FEATURES.standby,
   ),
 };
 

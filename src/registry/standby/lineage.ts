@@ -3,7 +3,7 @@
  * backups, and refers to no data.
  */
 import { z } from 'zod';
-import { FEATURES, supports } from '../../base/index.ts';
+import { PAST_FEATURES, wasEnabled } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { type Lineage, lineage, volumeId } from '../records.ts';
@@ -27,13 +27,13 @@ export const lineageCommands = {
       state.putVolume({ ...volume, record: { ...volume.record, lineage } });
       return null;
     },
-    FEATURES.volumeSuccession,
+    PAST_FEATURES.volumeSuccession,
   ),
 };
 
 /** Returns the fields that the volume of a promoted replica gets. */
 export function promotedLineage({ level }: State, { replica, lineage }: ReplicaRecord): { lineage?: Lineage } {
-  if (!supports(level, 'volumeSuccession')) return {};
+  if (!wasEnabled(level, 'volumeSuccession')) return {};
   const { clusterId, volumeId: id, backup, snapshotId } = replica;
   const predecessors = [{ clusterId, id, backup, snapshotId: String(snapshotId) }, ...(lineage?.predecessors ?? [])];
   return { lineage: { handles: lineage?.handles ?? [], predecessors: predecessors.slice(0, MAX_PREDECESSORS) } };

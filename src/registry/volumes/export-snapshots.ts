@@ -1,6 +1,6 @@
 /** The temporary snapshots of exports. */
 
-import { EXPORT_LABEL, FEATURES } from '../../base/index.ts';
+import { EXPORT_LABEL, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { node, volumeRecord } from '../records.ts';
 import { volumeCommands } from './volumes.ts';
@@ -16,6 +16,6 @@ export const exportSnapshotCommands = {
       const labels = { ...record.labels, [EXPORT_LABEL]: exporter };
       return state.putVolume({ record: { ...record, labels }, acquired: null });
     },
-    FEATURES.exportSnapshots,
+    PAST_FEATURES.exportSnapshots,
   ),
 };

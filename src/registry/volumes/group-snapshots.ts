@@ -1,6 +1,6 @@
 /** The command that publishes the snapshots of several volumes, all or none. */
 import { z } from 'zod';
-import { FEATURES, GROUP_LABEL } from '../../base/index.ts';
+import { GROUP_LABEL, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, update, volumeOf } from '../lookup.ts';
 import { epoch, type Frozen, generation, pageRef, time, volumeId, volumeRecord } from '../records.ts';
@@ -26,6 +26,6 @@ export const groupSnapshotCommands = {
         return update(state, volumeOf(state, id), { labels: { ...labels, [GROUP_LABEL]: group } });
       });
     },
-    FEATURES.groupSnapshots,
+    PAST_FEATURES.groupSnapshots,
   ),
 };

@@ -1,6 +1,6 @@
 /** The command that sets the I/O limits of a volume. */
 
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { quote } from '../names.ts';
@@ -29,6 +29,6 @@ export const ioLimitCommands = {
         );
       return state.putVolume({ ...volume, record: isLimited ? { ...record, limits } : record });
     },
-    FEATURES.ioLimits,
+    PAST_FEATURES.ioLimits,
   ),
 };

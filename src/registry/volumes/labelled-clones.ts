@@ -1,5 +1,5 @@
 /** Clones that have their labels from the start, so that no crash leaves a clone that its creator cannot find. */
-import { FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { update, volumeOf } from '../lookup.ts';
 import { imageCommands } from '../object-index.ts';
@@ -15,7 +15,7 @@ export const labelledCloneCommands = {
     volumeRecord,
     (state, { labels, ...clone }, term) =>
       withLabels(state, labels, () => volumeCommands.clone.execute(state, clone, term)),
-    FEATURES.cloneOptions,
+    PAST_FEATURES.cloneOptions,
   ),
 
   /** Like `cloneImage`. */
@@ -24,7 +24,7 @@ export const labelledCloneCommands = {
     volumeRecord,
     (state, { labels, ...clone }, term) =>
       withLabels(state, labels, () => imageCommands.cloneImage.execute(state, clone, term)),
-    FEATURES.cloneOptions,
+    PAST_FEATURES.cloneOptions,
   ),
 };
 

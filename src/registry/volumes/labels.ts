@@ -1,5 +1,5 @@
 /** The label set of a volume: its changes and its limit. These are replicated rules, and so are their messages. */
-import { labelPolicy, supports } from '../../base/index.ts';
+import { labelPolicy, wasEnabled } from '../../base/index.ts';
 import { checkLabels, MAX_LABELS } from '../names.ts';
 
 type Labels = Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ export function labelsFit(level: number, labels: Labels, changes: LabelChanges =
 /** A safety mark has its own place beyond the limit, so that no other label can keep it out. */
 function countLabels(level: number, labels: Labels): number {
   const keys = Object.keys(labels);
-  if (!supports(level, 'extraLabels')) return keys.length;
+  if (!wasEnabled(level, 'extraLabels')) return keys.length;
   let count = 0;
   for (const [{ extra }, { length }] of Map.groupBy(keys, labelPolicy)) count += Math.max(0, length - extra);
   return count;

@@ -4,7 +4,7 @@
  * it, and the nodes refuse its clients by the same record (ADR 63).
  */
 import { z } from 'zod';
-import { FEATURES, REPLACED_LABEL } from '../../base/index.ts';
+import { PAST_FEATURES, REPLACED_LABEL } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { mutableVolume, ownableVolume, staleEpoch, update } from '../lookup.ts';
 import { checkTime, checkVolumeName } from '../names.ts';
@@ -45,7 +45,7 @@ export const replacedCommands = {
         replaced: replacement,
       });
     },
-    FEATURES.replacedVolumes,
+    PAST_FEATURES.replacedVolumes,
   ),
 
   /** Null accepts the volume. An adoption or a promotion sets the mark alone, even in the trash. */
@@ -61,7 +61,7 @@ export const replacedCommands = {
       const { replaced, ...record } = volume.record;
       return replaced === undefined ? volume.record : state.putVolume({ ...volume, record });
     },
-    FEATURES.replacedVolumes,
+    PAST_FEATURES.replacedVolumes,
   ),
 };
 

@@ -4,7 +4,7 @@
  * `neverHadAccount`, and passes it on to its snapshots and their clones. No record gains the field later. Any record
  * without it, such as one from before level 7, may therefore have a tenant's data.
  */
-import { ACCOUNT_LABEL, supports } from '../../base/index.ts';
+import { ACCOUNT_LABEL, wasEnabled } from '../../base/index.ts';
 import type { VolumeRecord } from '../records.ts';
 
 type Mark = Pick<VolumeRecord, 'neverHadAccount'>;
@@ -14,7 +14,7 @@ const accountOf = ({ labels }: Pick<VolumeRecord, 'labels'>) => labels[ACCOUNT_L
 const isMarked = (record: VolumeRecord | null) => record?.neverHadAccount === true && accountOf(record) === null;
 
 export function markOfNewVolume(level: number, labels: VolumeRecord['labels']): Mark {
-  return supports(level, 'tokenBuckets') && accountOf({ labels }) === null ? { neverHadAccount: true } : {};
+  return wasEnabled(level, 'tokenBuckets') && accountOf({ labels }) === null ? { neverHadAccount: true } : {};
 }
 
 /** A clone has two sources: its snapshot, and that snapshot's volume, which is null if it has been removed. */

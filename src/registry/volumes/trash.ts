@@ -7,7 +7,7 @@
  * therefore cannot empty the trash, and downtime does not count.
  */
 import { z } from 'zod';
-import { FEATURES, labelRemovals } from '../../base/index.ts';
+import { labelRemovals, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, removableVolume, storedVolumeOf, update, volumeOf } from '../lookup.ts';
 import { checkTime, isHidden, quote } from '../names.ts';
@@ -45,7 +45,7 @@ export const trashCommands = {
           : record;
       return state.putVolume(withoutOwner(intoTrash(released, trashed)));
     },
-    FEATURES.trash,
+    PAST_FEATURES.trash,
   ),
 
   restoreFromTrash: command(
@@ -58,7 +58,7 @@ export const trashCommands = {
       checkNew(state, name);
       return state.putVolume({ ...volume, record: { ...record, name } });
     },
-    FEATURES.trash,
+    PAST_FEATURES.trash,
   ),
 
   /**
@@ -75,7 +75,7 @@ export const trashCommands = {
         .flatMap(({ id, removedAt }) =>
           state.volume(id)?.record.trashed?.removedAt === removedAt ? state.removeVolume(id).id : [],
         ),
-    FEATURES.trash,
+    PAST_FEATURES.trash,
   ),
 
   /** Applies to later removals only. */
@@ -84,7 +84,7 @@ export const trashCommands = {
     trashRecord,
     (state, { retentionMs }) =>
       retentionMs === state.trash().retentionMs ? state.trash() : state.putTrash({ ...state.trash(), retentionMs }),
-    FEATURES.trash,
+    PAST_FEATURES.trash,
   ),
 
   advanceTrashClock: command(
@@ -92,7 +92,7 @@ export const trashCommands = {
     trashRecord,
     (state, { clockMs }) =>
       clockMs <= state.trash().clockMs ? state.trash() : state.putTrash({ ...state.trash(), clockMs }),
-    FEATURES.trash,
+    PAST_FEATURES.trash,
   ),
 
   protect: command(
@@ -105,7 +105,7 @@ export const trashCommands = {
       if (isProtected === wasProtected) return volume.record;
       return state.putVolume({ ...volume, record: isProtected ? { ...record, protected: true } : record });
     },
-    FEATURES.trash,
+    PAST_FEATURES.trash,
   ),
 };
 

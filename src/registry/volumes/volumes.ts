@@ -8,11 +8,11 @@ import {
   ACCOUNT_LABEL,
   type ArchipelagoError,
   type Epoch,
-  FEATURES,
   type Generation,
-  supports,
+  PAST_FEATURES,
   type VolumeId,
   volumeIdIn,
+  wasEnabled,
 } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { retireMap } from '../gc/removals.ts';
@@ -285,7 +285,7 @@ export const volumeCommands = {
       retireMap(state, record);
       return state.putVolume({ record: reverted, acquired: null });
     },
-    FEATURES.revert,
+    PAST_FEATURES.revert,
   ),
 
   rename: command({ id: volumeId, name }, volumeRecord, (state, { id, name }) => {
@@ -297,7 +297,7 @@ export const volumeCommands = {
     return update(state, volume, {
       name,
       ...renamingWriters(volume.record, name),
-      ...(supports(state.level, 'renameSeals') && sealingExpiredOwners(volume.record)),
+      ...(wasEnabled(state.level, 'renameSeals') && sealingExpiredOwners(volume.record)),
     });
   }),
 
@@ -375,13 +375,13 @@ function refuseObjectIndex({ kind, name }: VolumeRecord): void {
 
 /** Returns the labels that a clone or snapshot inherits: only the account, and only with `accountLabels`. */
 function inheritedLabels(state: State, { labels }: VolumeRecord): Record<string, string> {
-  const account = supports(state.level, 'accountLabels') ? labels[ACCOUNT_LABEL] : undefined;
+  const account = wasEnabled(state.level, 'accountLabels') ? labels[ACCOUNT_LABEL] : undefined;
   return account === undefined ? {} : { [ACCOUNT_LABEL]: account };
 }
 
 /** Returns the lineage of a clone or snapshot of the given parent. */
 function inheritedLineage(state: State, { image, originId, ancestorIds = [] }: VolumeRecord): Lineage {
-  if (!supports(state.level, 'lineage')) return {};
+  if (!wasEnabled(state.level, 'lineage')) return {};
   return {
     ...(image !== undefined && { image }),
     ...(originId !== null && { ancestorIds: [originId, ...ancestorIds].slice(0, MAX_ANCESTOR_IDS) }),
@@ -395,7 +395,7 @@ export function sortedLabels(labels: Readonly<Record<string, string>>): Record<s
 
 /** Checks the name for a new volume. The form `id:42` is reserved for referring to a volume by id. */
 export function checkNew(state: State, name: string, renamed?: VolumeId): void {
-  if (supports(state.level, 'volumeIds') && volumeIdIn(name) !== null) {
+  if (wasEnabled(state.level, 'volumeIds') && volumeIdIn(name) !== null) {
     throw refusal(
       'invalid-argument',
       `the name ${quote(name)} is kept for the volume with that id`,

@@ -88,7 +88,7 @@ class ObjectTransfers {
   private async serve(direction: Direction, socket: string, control: JobControl, listening: () => void): Promise<void> {
     const { registry, clock } = this.cluster;
     const { config, runJob } = this.options;
-    const damage = registry.damageEntries() ?? [];
+    const damage = registry.damageEntries();
     const request = { config, direction, socket, hasIndex: registry.table() !== null, damage };
     try {
       await runJob(OBJECT_TRANSFER_JOB, request, {

@@ -253,7 +253,7 @@ export class GcWorker implements LeaderWorker {
   private requestCheckpoints(): Promise<EventCounts> {
     const { registry, links } = this.options;
     const request = async (node: string) =>
-      (await links().call(node, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS }))?.garbageEvents ?? null;
+      (await links().call(node, 'checkpointForGc', { timeoutMs: CHECKPOINTS_MS })).garbageEvents;
     // The cycle does not depend on the checkpoints. It only frees less without those of a node.
     return Promise.all(registry.nodes().map(({ name, alive }) => (alive ? request(name).catch(() => null) : null)));
   }

@@ -20,14 +20,14 @@ export async function snapshotDamage(
       hint: 'take a snapshot of it, or run `archipelago scrub run`',
     });
   const entries = registry.damageEntries();
-  const blocks = (entries ?? []).map(({ generation, index }) => ({ generation, index }));
+  const blocks = entries.map(({ generation, index }) => ({ generation, index }));
   const uses = await (blocks.length === 0 ? [] : request('locateBlocks', { root, blocks }).catch(unreadableMap(name)));
   const { damaged = [], healed = [] } = Object.groupBy(
-    uses.map(({ place, block }) => ({ entry: entries![place]!, block })),
+    uses.map(({ place, block }) => ({ entry: entries[place]!, block })),
     ({ entry }) => (entry.isHealed ? 'healed' : 'damaged'),
   );
   const blocksOf = (found: typeof damaged) => [...new Set(found.map(({ block }) => block))];
-  const isRecordComplete = entries !== null && entries.filter(({ isHealed }) => !isHealed).length < MAX_DAMAGE_ENTRIES;
+  const isRecordComplete = entries.filter(({ isHealed }) => !isHealed).length < MAX_DAMAGE_ENTRIES;
   const finding =
     findingsOf(registry, snapshot).find(({ problem }) => !isRecordComplete || isCopiedDamage(problem)) ??
     omittedFinding(registry, isRecordComplete);

@@ -15,9 +15,8 @@ export async function damageWarnings(
 ): Promise<string[]> {
   const entries = registry.damageEntries();
   const found = registry.scrub().last?.findings.damaged.find((item) => item.name === source && !item.version);
-  if (found !== undefined && (entries === null || isCopiedDamage(found.problem)))
+  if (found !== undefined && isCopiedDamage(found.problem))
     return [`the last scrub found ${source} damaged: ${found.problem}`];
-  if (entries === null) return [];
   const blocks = entries.filter(({ isHealed }) => !isHealed).map(({ generation, index }) => ({ generation, index }));
   if (blocks.length === 0) return [];
   const unchecked = (cause: string) => [`'${name}' was not checked for damaged blocks: ${cause}; ${SCRUB_HINT}`];

@@ -72,7 +72,8 @@ it('passes the feature level to the data process at activation and when it is ra
     restartData: () => undefined,
   });
   story.registry.onChange((change) => life.registryChanged(change));
-  await life.begin(channel as DataChannel, { ...START, version: '0.4.0' });
-  story.do({ type: 'raiseLevel', level: 4 });
-  expect(sent).toMatchObject([{ level: 1, cacheStamp: null }, { level: 4 }, { stamp: null }]);
+  story.do({ type: 'raiseLevel', level: 7 });
+  await life.begin(channel as DataChannel, { ...START, version: '0.8.0' });
+  story.do({ type: 'raiseLevel', level: 8 });
+  expect(sent).toMatchObject([{ level: 7, cacheStamp: '0/0' }, { level: 8 }]);
 });

@@ -74,7 +74,7 @@ it.each(['x', 0] as const)('names an unaligned write into wide damage of %j, in 
 it('records samples of each unit of a wholly damaged block, and fewer once the record has many', async () => {
   const [damaged, right] = [Buffer.alloc(BLOCK_BYTES, 'x'), Buffer.alloc(BLOCK_BYTES)];
   await damageAndHeal(damaged);
-  expect(fixture.registry.damageEntries()![0]!.samples).toHaveLength(2048);
+  expect(fixture.registry.damageEntries()[0]!.samples).toHaveLength(2048);
   expect(sampleDamage(damaged, right, 64 * 2048)).toHaveLength(128);
 });
 

@@ -1,6 +1,6 @@
 /** Removed nodes that never voted leave a bounded state, which still refuses them. */
 import { expect, it } from 'vitest';
-import { FEATURES } from '../../../src/base/index.ts';
+import { PAST_FEATURES } from '../../../src/base/index.ts';
 import { queryStanding } from '../../../src/cluster/joining.ts';
 import { Invitations } from '../../../src/cluster/membership/invitations.ts';
 import { Applier } from '../../../src/raft/applier.ts';
@@ -136,7 +136,7 @@ it('drops a forgotten node from the volumes, and keeps the request for a seal', 
 });
 
 it('changes nothing below its feature level', () => {
-  const harness = new WorkerHarness(FEATURES.forgottenNodes - 1);
+  const harness = new WorkerHarness(PAST_FEATURES.forgottenNodes - 1);
   harness.run(...arrival('w'), ...arrival('x'), removal('x'), INVITE, redemption('y'), removal('y'));
   expect(entriesOf(harness.registry).join()).not.toContain('neverVoted');
   expect(() => harness.registry.check(encodeCommand(forgetting('x')))).toThrow('needs feature level 7');

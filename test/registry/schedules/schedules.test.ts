@@ -1,6 +1,6 @@
 /** The rules that make the late and repeated commands of a previous leader harmless. */
 import { expect, it } from 'vitest';
-import { FEATURES } from '../../../src/base/index.ts';
+import { PAST_FEATURES } from '../../../src/base/index.ts';
 import {
   latestStartOf,
   type OptionalSetting,
@@ -18,7 +18,7 @@ const outcome = { succeeded: 1, failed: 0, pruned: 0, failures: [] };
 function setUp() {
   const harness = ownedDisk();
   harness.refuse({ type: 'createSchedule', schedule }, 'conflict', /needs feature level 4/);
-  harness.do({ type: 'raiseLevel', level: FEATURES.schedules });
+  harness.do({ type: 'raiseLevel', level: PAST_FEATURES.schedules });
   harness.do({ type: 'createSchedule', schedule });
   const begin = (run: ScheduleRun) =>
     harness.do({ type: 'beginRun', run, after: latestStartOf(harness.registry.schedules.get(scheduleId)!) });
@@ -126,7 +126,7 @@ it('refuses every option of level 5 below it', () => {
 
 it('keeps the settings valid through changes, and stores them', () => {
   const { harness } = setUp();
-  harness.do({ type: 'raiseLevel', level: FEATURES.scheduleOptions });
+  harness.do({ type: 'raiseLevel', level: PAST_FEATURES.scheduleOptions });
   const change = (set: ScheduleSettings, ...clear: OptionalSetting[]) =>
     ({ type: 'changeSchedule', scheduleId, set, clear }) as const;
   harness.refuse(change({}, 'keep'), 'invalid-argument', /retention/);
@@ -142,7 +142,7 @@ it('keeps the settings valid through changes, and stores them', () => {
 
 it("checks the leader's choice of snapshots to prune, and removes all or none", () => {
   const { harness, begin, finish, snapshot } = setUp();
-  harness.do({ type: 'raiseLevel', level: FEATURES.scheduleOptions });
+  harness.do({ type: 'raiseLevel', level: PAST_FEATURES.scheduleOptions });
   const retention = { keepDaily: 2, timeZone: 'Mars/Tharsis' };
   harness.do({ type: 'changeSchedule', scheduleId, set: retention, clear: ['keep'] });
   begin(runAt(13));

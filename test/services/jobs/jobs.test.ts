@@ -187,8 +187,8 @@ describe('a task', () => {
     expect((await cancelled).error?.message).toContain('cancelled by anna');
   });
 
-  it('is left behind on an older node only if it is harmless', async () => {
-    const status = () => Promise.reject(new ArchipelagoError('invalid-argument', "no node serves 'task'"));
+  it('is left behind on a node that does not report it only if it is harmless', async () => {
+    const status = () => Promise.reject(new ArchipelagoError('timeout', 'no response'));
     const states = [startTask(never, { status, isHarmless: true }), startTask(never, { status })].map(async (node) => {
       await settle();
       void node.table.cancel(node.id, 'anna');

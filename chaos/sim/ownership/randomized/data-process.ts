@@ -136,13 +136,13 @@ export class DataProcess {
     const { volumes, notices, healings } = this;
     return {
       activate: ({ livenessEpoch, ...table }) => {
-        healings?.setStamp(table.cacheStamp ?? null);
+        healings?.setStamp(table.cacheStamp);
         notices.liveness({ livenessEpoch });
         notices.table(table);
         this.serving = true;
       },
       table: (table) => {
-        healings?.skipTo(table.cacheStamp ?? null);
+        healings?.skipTo(table.cacheStamp);
         notices.table(table);
       },
       registry: (notice) => notices.registry(notice),

@@ -22,7 +22,7 @@ import {
   wasMarkedAfter,
 } from '../../../backup/standby-marks.ts';
 import { listNames, MANIFESTS, sha256 } from '../../../backup/target/format.ts';
-import { ArchipelagoError, supports } from '../../../base/index.ts';
+import { ArchipelagoError, wasEnabled } from '../../../base/index.ts';
 import type { Standby } from '../../../registry/index.ts';
 import type { FollowerContext } from '../methods.ts';
 import { chooseCluster } from '../source.ts';
@@ -134,7 +134,7 @@ export class TargetWatch {
  * that does not update the mark.
  */
 function trusted(mark: string | null, plan: FollowPlan | null): string | null {
-  if (plan === null || !supports(plan.catalog.level ?? 0, 'standbyProgress')) return null;
+  if (plan === null || !wasEnabled(plan.catalog.level ?? 0, 'standbyProgress')) return null;
   const { view, catalogs } = plan.runs.at(-1)!;
   return view.finishedAt !== null && view.backups >= view.volumes && catalogs.at(-1)!.id === mark ? mark : null;
 }
