@@ -42,7 +42,6 @@ const clusterView = (z: Zod) =>
     leader: z.string().nullable().describe('null if the leader is unknown'),
     term: z.number(),
     quorum: z.boolean(),
-    health: healthView(z).exactOptional().describe('as from `GET /v1/health`'),
     nodes: z.array(nodeView(z)),
     majorityZone: z
       .object({ zone: z.string(), votes: z.number(), all: z.number() })
@@ -97,6 +96,10 @@ const clusterView = (z: Zod) =>
     }),
   });
 
+export type AssessedCluster = Infer<typeof assessedCluster>;
+const assessedCluster = (z: Zod) =>
+  clusterView(z).extend({ health: healthView(z).describe('as from `GET /v1/health`') });
+
 export type SummaryView = Infer<typeof summaryView>;
 const summaryView = (z: Zod) =>
   z.object({
@@ -131,7 +134,7 @@ export const clusterOperations = {
     route: 'GET /v1/cluster',
     summary: 'Show the cluster status from the view of this node; needs no quorum',
     role: 'reader',
-    response: clusterView,
+    response: assessedCluster,
   },
   clusterSummary: {
     route: 'GET /v1/cluster/summary',

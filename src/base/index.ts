@@ -28,7 +28,6 @@ export {
 } from './errors.ts';
 export { FairTurns } from './fair-turns.ts';
 export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';
-export { PAST_FEATURES, wasEnabled } from './past-features.ts';
 export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
 export { freeBuffer } from './free-buffer.ts';
 export { countGarbage, discardChunk, markCopied } from './garbage.ts';
@@ -107,6 +106,7 @@ export {
   zoneProblem,
 } from './names.ts';
 export { type ComparedVersion, FIRST_VERSION_NUMBER, toComparedVersion } from './object-versions.ts';
+export { PAST_FEATURES, wasEnabled } from './past-features.ts';
 export {
   type FoundPerson,
   foldAddress,

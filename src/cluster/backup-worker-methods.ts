@@ -17,9 +17,9 @@ export interface TaskFailure {
 
 export interface Survey {
   /** The standbys of this schedule that were promoted. */
-  readonly promotions?: readonly { readonly id: string; readonly clusterId: string }[];
+  readonly promotions: readonly { readonly id: string; readonly clusterId: string }[];
   /** Set if a standby has pinned a run of this schedule. It is checked only for a schedule that is not frequent. */
-  readonly isFollowed?: boolean;
+  readonly isFollowed: boolean;
   /** The key of the target's location, as the worker's node spells it. */
   readonly targetKey: string;
   /** Set for a versioned bucket that may keep removed files for ever. */

@@ -10,6 +10,7 @@ import {
   ESSENTIAL,
   type IndexCall,
   type LeaseNotice,
+  type RegistryTable,
   WITH_VOLUMES,
 } from './protocol.ts';
 
@@ -57,7 +58,7 @@ export const INDEX_PROCESS = {
     release: method<None>(ESSENTIAL),
     probe: method<None, IndexProbe>(ESSENTIAL),
     // The data process passes these on.
-    table: data.table,
+    table: method<Pick<RegistryTable, 'volumes' | 'nodes' | 'level'>>(WITH_VOLUMES),
     registry: data.registry,
     lease: data.lease,
     liveness: data.liveness,

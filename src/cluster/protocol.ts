@@ -81,7 +81,7 @@ export interface RegistryTable {
   readonly nodes: NodeRecord[];
   /** The cluster's feature level. */
   readonly level: number;
-  /** The `damageKey` of each entry for which `isDamageTracked` holds. The index process does not receive them. */
+  /** The `damageKey` of each entry for which `isDamageTracked` holds. */
   readonly damageKeys?: readonly string[];
   readonly healings?: readonly Healing[];
   /** See `Registry.cacheStamp`. */

@@ -26,8 +26,7 @@ A node reads \`node.toml\` at startup: \`archipelago node start --config FILE\`.
 resolved against \`dataDirectory\`, which is itself relative to the file's directory. \`~\` is not expanded.
 
 A key that ends in \`Bytes\` or \`BytesPerSecond\` takes a number of bytes, or a
-[size](cli-conventions.md#sizes-and-durations) in quotes: \`cacheBytes = "1G"\`, \`bytesPerSecond = "50 MiB/s"\`. Version
-0.6.0 accepts only the number, so a downgrade needs that form.
+[size](cli-conventions.md#sizes-and-durations) in quotes: \`cacheBytes = "1G"\`, \`bytesPerSecond = "50 MiB/s"\`.
 
 - \`raft.electionTimeoutMs\` must be at least three times \`raft.heartbeatMs\`.
 - \`lease.durationMs\` must be at least three times \`lease.renewMs\`, and more than \`lease.driftMs\`.

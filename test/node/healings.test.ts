@@ -49,8 +49,7 @@ class CachingNode {
     const notices = { table: () => undefined, registry: () => undefined, damageChanged: () => undefined };
     const methods = serviceMethods(() => ({ healings, notices }) as never);
     const channel = {
-      request: async (_activate: string, { cacheStamp }: { cacheStamp: string }) =>
-        healings.setStamp(cacheStamp),
+      request: async (_activate: string, { cacheStamp }: { cacheStamp: string }) => healings.setStamp(cacheStamp),
       notify: (method: keyof typeof methods, notice: never) => Reflect.apply(methods[method], methods, [notice]),
     };
     this.liveness = new NodeLiveness({

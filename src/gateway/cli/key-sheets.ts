@@ -19,11 +19,11 @@ export function keySheet(
     ['key', key],
     ...(filesUrl === undefined ? [] : [['files page', filesUrl] as const]),
     ['auth URL', authUrl ?? NO_GATEWAY],
-    ...(s3 === undefined ? [] : s3Rows(s3)),
+    ...s3Rows(s3),
   ]);
   if (authUrl === null) return credentials;
   const swiftSettings = exportLine({ ST_AUTH: authUrl, ST_USER: `${account}:${user}`, ST_KEY: key });
-  return `${credentials}\n\n${[swiftSettings, ...(s3 === undefined ? [] : s3Settings(s3))].join('\n')}`;
+  return `${credentials}\n\n${[swiftSettings, ...s3Settings(s3)].join('\n')}`;
 }
 
 export const s3Rows = ({ accessKey, secretKey }: S3KeysView): [string, string][] => [

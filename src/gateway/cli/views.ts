@@ -10,6 +10,7 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
+import type { AssessedCluster } from '../../api/cluster.ts';
 import { describeWait, waitHint } from '../../api/floor.ts';
 import { formerNameText } from '../../api/text/former-names.ts';
 import { plural, REPLACED_LABEL } from '../../base/index.ts';
@@ -18,7 +19,7 @@ import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime, formatRetention, formatTime } from '../../terminal/times.ts';
-import { type AssessedCluster, healthReport } from './health/report.ts';
+import { healthReport } from './health/report.ts';
 
 const NOTHING = '-';
 /** A full PeerId would make the status table wider than 100 columns, and all PeerIds share their prefix. */

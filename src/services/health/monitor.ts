@@ -2,7 +2,9 @@
  * Gathers the health facts on this node. It needs neither a quorum nor the store, and every call has a timeout. It
  * works only on request, and concurrent requests share the calls to other nodes.
  */
+
 import type { ClusterView, HealthView } from '../../api/admin.ts';
+import type { AssessedCluster } from '../../api/cluster.ts';
 import type { HealthFacts } from '../../api/health/facts.ts';
 import { votersOf } from '../../api/health/health.ts';
 import type { ClockReading } from '../../api/health/rules/clock.ts';
@@ -55,7 +57,7 @@ export class HealthMonitor {
     return this.latestFacts();
   }
 
-  async status(): Promise<ClusterView & { health: HealthView }> {
+  async status(): Promise<AssessedCluster> {
     const facts = await this.facts();
     return { ...facts.cluster, health: this.assess(facts) };
   }

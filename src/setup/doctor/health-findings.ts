@@ -1,5 +1,5 @@
 /** Presents the health assessment as findings of `doctor`, whose check names and severities scripts rely on. */
-import type { ClusterView } from '../../api/admin.ts';
+import type { AssessedCluster } from '../../api/cluster.ts';
 import { type HealthCode, isHealthCode } from '../../api/health/codes.ts';
 import type { HealthFinding } from '../../api/health/health.ts';
 import { certificatesOf, checkCertificates } from '../../api/health/rules/probe.ts';
@@ -138,9 +138,7 @@ export interface ReportedNodes {
   readonly storeOutages: readonly string[];
 }
 
-type AssessedView = ClusterView & Required<Pick<ClusterView, 'health'>>;
-
-export function presentHealth(view: AssessedView, reported: ReportedNodes, remedies: Remedies): Finding[] {
+export function presentHealth(view: AssessedCluster, reported: ReportedNodes, remedies: Remedies): Finding[] {
   return view.health.findings.flatMap((finding) => {
     if (repeatsStoreOutage(finding, reported.storeOutages)) return [];
     if (!finding.code.startsWith('certificate-') || reported.nbdCertificates.length === 0)
@@ -179,7 +177,11 @@ function present(source: HealthFinding, omittedNodes: readonly string[], remedie
 }
 
 /** One finding covers the certificates of all nodes, so its text must be rendered for those that remain. */
-function withoutNbdCertificates(finding: HealthFinding, view: AssessedView, nodes: readonly string[]): HealthFinding[] {
+function withoutNbdCertificates(
+  finding: HealthFinding,
+  view: AssessedCluster,
+  nodes: readonly string[],
+): HealthFinding[] {
   const remaining = certificatesOf(view).filter(({ name, listener }) => listener !== 'nbd' || !nodes.includes(name));
   return checkCertificates(remaining, Date.parse(view.health.checkedAt)).flatMap((problem) => {
     if (problem === false || problem.code !== finding.code) return [];

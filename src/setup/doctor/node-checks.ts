@@ -1,7 +1,7 @@
 /** Contacts a node of this host and runs the checks specific to that node. */
 
-import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient, type AdminRequest } from '../../api/client/client.ts';
+import type { AssessedCluster } from '../../api/cluster.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import type { Finding } from '../../api/host/doctor.ts';
 import { ArchipelagoError, type Clock, isSystemError } from '../../base/index.ts';
@@ -15,8 +15,7 @@ const RESPONSE_TIMEOUT_MS = 10_000;
 
 export interface Contact {
   readonly request: AdminRequest;
-  /** The response of the admin API always includes the assessment. */
-  readonly view: ClusterView & Required<Pick<ClusterView, 'health'>>;
+  readonly view: AssessedCluster;
   readonly diagnostics: DiagnosticsView | ArchipelagoError;
 }
 
@@ -31,7 +30,7 @@ export async function contactNode(node: HostNode, clock: Clock): Promise<Contact
   const failure = (cause: unknown) => ArchipelagoError.from(cause, `a request to ${node.socket}`);
   const configured = configOf(node)?.name ?? null;
   try {
-    const view = (await request('clusterStatus')) as Contact['view'];
+    const view = await request('clusterStatus');
     const diagnostics = await request('diagnostics').catch(failure);
     const name = configured ?? (await request('identity')).name;
     const located =

@@ -4,15 +4,18 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { gatewayOrigins } from '../../../chaos/process/file-service.ts';
+import { loadConfig } from '../../../src/daemon/config.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
+import { lockDirectory } from '../../../src/daemon/lock.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { type Cluster, newCluster } from './cluster.ts';
-import { run } from './processes.ts';
+import { atTestEnd, run } from './processes.ts';
 import { eventually } from './wait.ts';
 
 export const RELEASES = join(import.meta.dirname, '../../releases');
 export const SAMPLES = readdirSync(RELEASES).filter((name) => existsSync(join(RELEASES, name, 'volumes.sha256')));
 export const CREDENTIALS = { 'x-auth-user': 'demo:test', 'x-auth-key': 'release-test-key-0123456789' };
+const OTHER_TEST_MS = 300_000;
 const READ_BYTES = 4 << 20;
 
 export const having = (file: string) => SAMPLES.filter((sample) => existsSync(join(RELEASES, sample, file)));
@@ -67,8 +70,14 @@ const nodesOf = (directory: string) =>
 
 /** Returns the stopped cluster of a sample. Its logs are empty, and will include every refused proposal. */
 export async function unpackCluster(sample: string, state: string): Promise<Cluster> {
+  let unlock: (() => Promise<void>) | undefined;
+  // Added first, so that it runs when the nodes have ended.
+  atTestEnd(() => unlock?.());
   const cluster = await newCluster(async (directory) => {
     await unpack(sample, `${state}.tgz`, directory, '--strip-components=1');
+    // A sample has fixed addresses, which only one test file can use at a time.
+    const { listen } = loadConfig(nodePaths(directory, 'n1').config);
+    unlock = await eventually(`${listen} is free`, () => lockDirectory(listen).catch(() => null), OTHER_TEST_MS);
     rmSync(join(directory, 'cluster.json'), { force: true });
     for (const name of nodesOf(directory)) {
       const { config, log } = nodePaths(directory, name);

@@ -1,7 +1,7 @@
 /** A node raises an older cluster to the floor before it serves, and names the members that prevent that. */
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import type { ClusterView } from '../../../src/api/admin.ts';
+import type { AssessedCluster } from '../../../src/api/cluster.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { FLOOR_LEVEL } from '../../../src/registry/levels.ts';
@@ -32,7 +32,7 @@ const lose = (cluster: Cluster, ...nodes: string[]) => {
 function waitingFor(cluster: Cluster, node: string, hasQuorum: boolean, names: string[]) {
   return eventually(`${node} waits for ${names}`, async () => {
     const { stdout } = await cli(cluster, node, 'cluster', 'status', '--json');
-    const status: ClusterView | null = stdout === '' ? null : JSON.parse(stdout);
+    const status: AssessedCluster | null = stdout === '' ? null : JSON.parse(stdout);
     const waits = String(status?.waitsFor?.map(({ name }) => name)) === String(names);
     return waits && status?.quorum === hasQuorum ? status : null;
   });
@@ -77,7 +77,7 @@ requireTools(['tar'])('a cluster below the floor', () => {
       lose(cluster, 'n2', 'n3');
       await cluster.start('n1');
       const { health } = await waitingFor(cluster, 'n1', false, ['n2', 'n3']);
-      expect(health?.findings[0]).toMatchObject({
+      expect(health.findings[0]).toMatchObject({
         code: 'upgrade-blocked',
         hint: expect.stringContaining('node recover'),
       });

@@ -3,7 +3,8 @@
  * tests call.
  */
 import { type LocalAdmin, localAdmin } from '../../../chaos/sim/local-admin.ts';
-import type { ClusterView, Contract, OperationId, Output, VolumeView } from '../../../src/api/admin.ts';
+import type { Contract, OperationId, Output, VolumeView } from '../../../src/api/admin.ts';
+import type { AssessedCluster } from '../../../src/api/cluster.ts';
 import { valuesOf } from '../../../src/api/filters.ts';
 import type { AdminHandlers, Input, RequestContext, Stream } from '../../../src/api/handlers.ts';
 import { onAbort, startJob } from '../../../src/api/jobs/job.ts';
@@ -31,7 +32,7 @@ interface State {
   /** The context of each call. */
   readonly contexts: RequestContext[];
   uriOf: (name: string, node: string | null) => string;
-  cluster: ClusterView;
+  cluster: AssessedCluster;
   checkProblems: string[];
   /** Thrown by every handler while it is set. */
   failure: unknown;
@@ -367,7 +368,8 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
     }),
   } satisfies Implementations;
 
-  const cluster: ClusterView = {
+  const cluster: AssessedCluster = {
+    health: { status: 'ok', checkedAt: '2027-01-01T00:00:00.000Z', findings: [] },
     leader: nodes[0]!,
     term: 3,
     quorum: true,

@@ -1,8 +1,8 @@
 /** Shortens `cluster status` of a large cluster, so that the health summary stays on the screen. */
 import type { NodeView } from '../../../api/admin.ts';
+import type { AssessedCluster } from '../../../api/cluster.ts';
 import { table } from '../../../terminal/output.ts';
 import { clusterReport } from '../views.ts';
-import type { AssessedCluster } from './report.ts';
 
 /** Clusters of released versions have at most this many nodes, and their output must not change. */
 export const MAX_LISTED_NODES = 64;

@@ -1,12 +1,12 @@
 /** Renders the health assessment for `health` and `cluster status`. */
+
 import type { ClusterView } from '../../../api/admin.ts';
-import { type HealthFinding, type HealthView, votersOf } from '../../../api/health/health.ts';
+import type { AssessedCluster } from '../../../api/cluster.ts';
+import { type HealthFinding, votersOf } from '../../../api/health/health.ts';
 import { plural } from '../../../base/index.ts';
 import { visible } from '../../../terminal/text.ts';
 import { formatTime } from '../../../terminal/times.ts';
 import { wrap } from '../../../terminal/wrap.ts';
-
-export type AssessedCluster = ClusterView & { readonly health: HealthView };
 
 /** The first line is the worst finding, or else the verdict. */
 export function healthReport(view: AssessedCluster): string {

@@ -2,19 +2,18 @@
 import { type Command, Option } from 'commander';
 import type { NodeView } from '../../../api/admin.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
+import type { AssessedCluster } from '../../../api/cluster.ts';
 import { table } from '../../../terminal/output.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { clusterReport } from '../views.ts';
 import { briefClusterReport, MAX_LISTED_NODES } from './large-cluster.ts';
-import type { AssessedCluster } from './report.ts';
 
 /** A paused node accepts connections, but never responds. */
 const RESPONSE_TIMEOUT_MS = 20_000;
 
 export async function fetchAssessedCluster({ client }: CommandContext<object>): Promise<AssessedCluster> {
   const node = await client();
-  // A `ClusterView` lacks `health` only as the input of the assessment.
-  return (await lazyRequest(() => node, { timeoutMs: RESPONSE_TIMEOUT_MS })('clusterStatus')) as AssessedCluster;
+  return lazyRequest(() => node, { timeoutMs: RESPONSE_TIMEOUT_MS })('clusterStatus');
 }
 
 /** `parent` is the program or its `cluster` group. */

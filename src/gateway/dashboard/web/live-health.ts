@@ -12,7 +12,7 @@ const hasExpired = signal(false);
 
 /** The first status of a stream can already be old. Both times are those of the node. */
 const isBehindLoad = computed(() => {
-  const checkedAt = cluster.value?.health?.checkedAt;
+  const checkedAt = cluster.value?.health.checkedAt;
   return (
     checkedAt !== undefined && load.value !== null && Date.parse(load.value.time) - Date.parse(checkedAt) > STALE_MS
   );

@@ -9,7 +9,7 @@ import { addSample, MAX_EVENTS, mergeEvents, type Sample } from './history.ts';
 import { errorOf, relative } from './http.ts';
 import { OPERATIONS } from './operations.ts';
 import { endSession, session, sessionHeaders } from './session.ts';
-import type { ClusterView, EventView, JobList, LoadView, Rates } from './views.ts';
+import type { AssessedCluster, EventView, JobList, LoadView, Rates } from './views.ts';
 
 /** Events are published in batches, so that a burst causes few renders. */
 const EVENT_BATCH_MS = 100;
@@ -23,7 +23,7 @@ export const connection = signal<'connecting' | 'live' | 'cut'>('connecting');
 export const lastCut = signal<{ sinceMs: number | null; error: unknown } | null>(null);
 /** The node cannot confirm its state with a quorum, so events may be missing. */
 export const isLagging = signal(false);
-export const cluster = signal<ClusterView | null>(null);
+export const cluster = signal<AssessedCluster | null>(null);
 export const jobs = signal<JobList | null>(null);
 /** Null while the stream is cut, because rates are only true for a moment. */
 export const load = signal<LoadView | null>(null);
@@ -103,7 +103,7 @@ function onMessage({ event: name, data }: EventSourceMessage): void {
 }
 
 /** The stream counts as live only from its first cluster status, so that an old status is never shown as current. */
-function receiveCluster(view: ClusterView): void {
+function receiveCluster(view: AssessedCluster): void {
   batch(() => {
     cluster.value = view;
     connection.value = 'live';

@@ -158,10 +158,10 @@ class BackupRun implements RunExecutor<VolumeRecord> {
   private async survey(): Promise<void> {
     const { run } = this;
     const survey = await this.pool.perform('survey', {});
-    const current = await noticePromotions(run.cluster, run.schedule, survey.promotions ?? []);
+    const current = await noticePromotions(run.cluster, run.schedule, survey.promotions);
     const superseded = supersededError(current, 'cancelled');
     if (superseded !== null) throw superseded;
-    this.isFollowed = survey.isFollowed === true;
+    this.isFollowed = survey.isFollowed;
     const state = survey.noncurrentVersions;
     if (state) run.outcome.noncurrentVersions = { targetId: run.schedule.target!.id, state };
     else delete run.outcome.noncurrentVersions;

@@ -18,7 +18,7 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-async function run(line: string, cluster: ClusterView, socket = node.socketPath) {
+async function run(line: string, cluster: AssessedCluster, socket = node.socketPath) {
   node.admin.cluster = cluster;
   const [program, session] = [new Command(), { clock: systemClock, exitStatus: 0 }];
   for (const add of [addHealthCommands, addStatusCommand, addNodeList]) add(program, session);

@@ -69,7 +69,7 @@ function showKey(view: KeyView): void {
       <Snippet caption label="Swift key" text={view.key} />
       {view.filesUrl && <Snippet caption label="Files page" text={view.filesUrl} />}
       {view.authUrl === null ? noGateway() : <Snippet caption label="Swift auth URL" text={view.authUrl} />}
-      {view.s3 && s3Snippets(view.s3)}
+      {s3Snippets(view.s3)}
     </Dialog>,
   );
 }
