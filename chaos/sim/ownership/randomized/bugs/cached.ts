@@ -79,7 +79,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'caches-overlapped-reads',
     mistake: 'a widened read is cached although a write has changed another part of its chunks',
-    seed: 96,
+    seed: 76,
     caughtBy: 'reads-are-current',
     data: atBegin((operation, begin) => {
       const { policy } = operation;
@@ -187,7 +187,7 @@ export const CACHED_BUGS: readonly RandomizedBug[] = [
   {
     name: 'cache-reads-into-callers-buffer',
     mistake: "the cache disk reads into the caller's buffer, and so overwrites it after the deadline",
-    seed: 8,
+    seed: 11,
     caughtBy: 'buffers-are-released',
     data: atArrival(({ buffer, request }) => {
       const { offset, bytes } = request.ranges[0]!;
