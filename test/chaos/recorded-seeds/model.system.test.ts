@@ -6,7 +6,7 @@ import { BUGS } from '../../../chaos/sim/model/bugs.ts';
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
 import { runSeed } from '../../../chaos/sim/scenario.ts';
 import { longOnly } from '../../support/long-only.ts';
-import { itCatchesBugsAtRecordedSeeds, itRunsClean, runClean, seedRange, sumCleanRuns } from '../seeds.ts';
+import { itCatchesBugsAtRecordedSeeds, itRunsClean, seedRange, sumCleanRuns } from '../seeds.ts';
 
 const EVENTS = [
   ...['write', 'snapshot', 'clone', 'revert', 'grow', 'shrink', 'rename', 'label', 'remove'],
@@ -65,10 +65,8 @@ const EVENTS = [
 
 longOnly(it)('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
   // Few runs restore without a file, accept a doubtful volume, or lose users.
-  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 65, 82, 88]);
-  // Doubtful volumes are rarer still at the latest levels.
-  const rare = (await runClean(MODEL, 21)).counts;
-  expect(EVENTS.filter((event) => !counts.has(event) && !(event in rare))).toEqual([]);
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 28, 43, 65, 82, 88]);
+  expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 
 it('a volume that was found by its log does not read as empty once that log is gone', async () => {
