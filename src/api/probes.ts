@@ -37,7 +37,7 @@ export type FrontProbe = Infer<typeof frontProbe>;
 const frontProbe = (z: Zod) =>
   z.object({
     state: z.enum(['embedded', 'serving', 'hung', 'crash-looping', 'absent']),
-    version: z.string().nullable().describe('null if unknown; fronts before 0.5.0 report none'),
+    version: z.string().nullable().describe('null if the front is too old to report it'),
     outdated: z.boolean().describe('the front runs an older version than its node'),
   });
 

@@ -77,7 +77,9 @@ export async function unpackCluster(sample: string, state: string): Promise<Clus
     await unpack(sample, `${state}.tgz`, directory, '--strip-components=1');
     // A sample has fixed addresses, which only one test file can use at a time.
     const { listen } = loadConfig(nodePaths(directory, 'n1').config);
-    unlock = await eventually(`${listen} is free`, () => lockDirectory(listen).catch(() => null), OTHER_TEST_MS);
+    // The lock fails while another test has it.
+    const tryLock = () => lockDirectory(listen).catch(() => null);
+    unlock = await eventually(`${listen} is free`, tryLock, OTHER_TEST_MS);
     rmSync(join(directory, 'cluster.json'), { force: true });
     for (const name of nodesOf(directory)) {
       const { config, log } = nodePaths(directory, name);

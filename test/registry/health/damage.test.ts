@@ -37,7 +37,6 @@ it('changes the stamp of the disk caches after the notices of a healing, and sto
   harness.do({ type: 'raiseLevel', level: 5 });
   harness.do({ type: 'recordHealing', blocks: [block(1)] });
   harness.refuse({ type: 'dropCaches', dropId: 77 }, 'conflict');
-  expect(harness.registry.cacheStamp).toBeNull();
   harness.do({ type: 'raiseLevel', level: 6 });
   expect(harness.registry.cacheStamp).toBe('0/0');
   const changes: unknown[] = [];

@@ -47,10 +47,10 @@ function setUp() {
 
 it("keeps bases, running backups, and protected and users' snapshots", async () => {
   const { harness, cluster, take, leftAfter } = setUp();
-  const kept = [take(), take(BASE), take(sessionAt('a/1')), take({}, 'disk@mine')];
+  const kept = [take(), take(BASE), take(sessionAt('a/2')), take({}, 'disk@mine')];
   harness.do({ type: 'protect', id: kept[0]!, isProtected: true });
-  for (const labels of [{ tier: 'fast' }, sessionAt('a/0'), sessionAt('b/1'), sessionAt('removed/1')]) take(labels);
-  harness.do({ type: 'expireNode', node: 'b', livenessEpoch: life(1), term: 1 });
+  for (const labels of [{ tier: 'fast' }, sessionAt('a/1'), sessionAt('b/2'), sessionAt('removed/1')]) take(labels);
+  harness.do({ type: 'expireNode', node: 'b', livenessEpoch: life(2), term: 1 });
   for (const id of kept) await removeIfUnused(cluster, id);
   expect(await leftAfter(2)).toEqual(kept);
 });
@@ -59,7 +59,7 @@ it('gives a new snapshot one whole interval to get its label', async () => {
   const { harness, take, leftAfter } = setUp();
   const [slow, abandoned] = [take(), take()];
   expect(await leftAfter(1)).toEqual([slow, abandoned]);
-  harness.do({ type: 'label', id: slow, labels: sessionAt('a/1') });
+  harness.do({ type: 'label', id: slow, labels: sessionAt('a/2') });
   expect(await leftAfter(1)).toEqual([slow]);
 });
 
@@ -72,7 +72,7 @@ it('does not trust a copy of the registry that lacks the label', async () => {
 
 it.each([true, false])('removes only the bases together with their volume (leader: %s)', async (isLeader) => {
   const { harness, workers, take, leftAfter } = setUp();
-  const all = [take(BASE), take(), take(sessionAt('a/1')), take(BASE, 'disk@mine')];
+  const all = [take(BASE), take(), take(sessionAt('a/2')), take(BASE, 'disk@mine')];
   expect(await leftAfter(0)).toEqual(all);
   workers.leaderChanged(isLeader);
   harness.do({ type: 'remove', id: DISK, epoch: harness.volume(DISK).epoch });

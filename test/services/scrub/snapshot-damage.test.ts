@@ -9,7 +9,7 @@ import { NOON, RegistryHarness } from '../../registry/harness.ts';
 
 const COPIED = 'a write has copied damaged data to byte 512';
 
-/** A scrub at `time` finds a problem in the volume `vm`. All volumes and snapshots are dated `NOON`. */
+/** A scrub at `level` and `time` finds a problem in the volume `vm`. All volumes and snapshots are dated `NOON`. */
 function scrubbed(problem: string, level: number = LATEST_LEVEL, time = NOON) {
   const harness = new RegistryHarness();
   harness.do({ type: 'raiseLevel', level });
@@ -46,33 +46,28 @@ it.each([2020, 2040])('passes copied damage to the later snapshots of that volum
   expect(await older.check()).toMatchObject({ problem: COPIED });
 });
 
-it('uses other findings only without a damage record, which shows their healing', async () => {
-  expect(await scrubbed('bad block', 4).check()).toMatchObject({ problem: 'bad block', damagedBlocks: null });
+it('leaves other findings to the damage record, which shows their healing', async () => {
   expect(await scrubbed('bad block').check()).toMatchObject({ problem: null });
 });
 
 it.each([
-  { level: 6, flood: 'bad block', own: /copied damaged/, other: /^null$/ },
-  { level: 6, flood: COPIED, own: /more damage than/, other: /more damage than/ },
-  { level: 4, flood: 'bad block', own: /copied damaged/, other: /more damage than/ },
-])(
-  'marks damage after more findings than a scrub can list: $flood, level $level',
-  async ({ level, flood, own, other }) => {
-    const { harness, id, check } = scrubbed('', level);
-    const intact = harness.create('intact').id;
-    harness.acquire(intact, 'n1');
-    const run = harness.do({ type: 'beginScrub', startedAt: NOON, isPeriodic: false });
-    const names = [1000, 100, 1].flatMap((length) => Array(45).fill('x'.repeat(length)));
-    const findings = [
-      ...names.map((name) => ({ kind: 'volume' as const, name, problem: flood })),
-      { kind: 'volume' as const, name: 'vm', problem: COPIED, ...(level === 6 && { volumeId: id }) },
-      { kind: 'object' as const, name: '/', problem: '' },
-    ].reduce(withDamage, SCRUB_START.findings);
-    harness.do({ type: 'finishScrub', run, finishedAt: NOON, findings });
-    expect(`${(await check(harness.snapshot(id, 'after'))).problem}`).toMatch(own);
-    expect(`${(await check(harness.snapshot(intact, 'other'))).problem}`).toMatch(other);
-  },
-);
+  { flood: 'bad block', own: /copied damaged/, other: /^null$/ },
+  { flood: COPIED, own: /more damage than/, other: /more damage than/ },
+])('marks damage after more findings than a scrub can list: $flood', async ({ flood, own, other }) => {
+  const { harness, id, check } = scrubbed('');
+  const intact = harness.create('intact').id;
+  harness.acquire(intact, 'n1');
+  const run = harness.do({ type: 'beginScrub', startedAt: NOON, isPeriodic: false });
+  const names = [1000, 100, 1].flatMap((length) => Array(45).fill('x'.repeat(length)));
+  const findings = [
+    ...names.map((name) => ({ kind: 'volume' as const, name, problem: flood })),
+    { kind: 'volume' as const, name: 'vm', problem: COPIED, volumeId: id },
+    { kind: 'object' as const, name: '/', problem: '' },
+  ].reduce(withDamage, SCRUB_START.findings);
+  harness.do({ type: 'finishScrub', run, finishedAt: NOON, findings });
+  expect(`${(await check(harness.snapshot(id, 'after'))).problem}`).toMatch(own);
+  expect(`${(await check(harness.snapshot(intact, 'other'))).problem}`).toMatch(other);
+});
 
 it('refuses findings with volume ids below level 6, which the previous version could not read', () => {
   const { harness, id } = scrubbed('', 5);

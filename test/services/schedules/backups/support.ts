@@ -85,7 +85,8 @@ class FakeWorkers {
     const finished = this.backups
       .filter((each) => each.location === location && each.run === run)
       .map(({ id }) => [String(id)]);
-    if (kind === 'survey') return { targetKey: scheduleId, backupIds: [], finished, isFollowed: this.isFollowed };
+    if (kind === 'survey')
+      return { targetKey: scheduleId, backupIds: [], finished, promotions: [], isFollowed: this.isFollowed };
     if (kind === 'finishCatalog') this.omissions.push(busyIds);
     if (kind.endsWith('Catalog')) return this.isFull ? [{ volume: null, error: errorOf('no-space').toBody() }] : [];
     const freedBytes = kind === 'freeSpace' ? this.freeSpace(keepsInterrupted) : 0;
