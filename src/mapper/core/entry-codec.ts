@@ -47,7 +47,7 @@ export function baseIndexOf({ sources }: BlockEntry): number {
   return sources.at(-1)!.index;
 }
 
-export function toBitmapForm(entry: BlockEntry): BitmapForm {
+function toBitmapForm(entry: BlockEntry): BitmapForm {
   const presence = [0, 0];
   for (let unit = 0; unit < UNITS; ) {
     const end = extentEnd(entry, unit);

@@ -1,7 +1,8 @@
 /** Shares and links together with the other features of the object store. */
-import { NameCleanup } from '../../../src/objects/index/name-cleanup.ts';
+
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { NameCleanup } from '../../../src/objects/index/name-cleanup.ts';
 import { type IndexCaller, ObjectService, SHARING_LIMITS } from '../../../src/objects/index.ts';
 import { tallyEntry } from '../../../src/objects/sharing/records.ts';
 import { AccountShares } from '../../../src/services/accounts/shares.ts';
@@ -155,7 +156,8 @@ describe('a share', () => {
 describe('the next holder of a name', () => {
   function sharesOf({ objects }: Sharers): AccountShares {
     const cleanup = new NameCleanup(objects, async () => true);
-    const ask = ((name: 'look' | 'whileVacant', request: never) => (name === 'look' ? objects.look(request) : cleanup.run(request))) as IndexCaller;
+    const ask = ((name: 'look' | 'whileVacant', request: never) =>
+      name === 'look' ? objects.look(request) : cleanup.run(request)) as IndexCaller;
     return new AccountShares({ table: () => ({}) as never }, ask);
   }
 

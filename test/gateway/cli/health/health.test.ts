@@ -2,7 +2,7 @@
 import { Command } from 'commander';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { assessed, clusterOf } from '../../../../chaos/fixtures/health-facts.ts';
-import type { ClusterView, NodeView } from '../../../../src/api/admin.ts';
+import type { AssessedCluster, NodeView } from '../../../../src/api/cluster.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/daemon/clock.ts';
 import { addHealthCommands } from '../../../../src/gateway/cli/health/health.ts';
