@@ -6,6 +6,7 @@ import { FORWARDING_HISTORIES } from '../../chaos/sim/ownership/histories/forwar
 import { HANDOVER_HISTORIES } from '../../chaos/sim/ownership/histories/handovers.ts';
 import { HISTORIES } from '../../chaos/sim/ownership/histories/index.ts';
 import { LEASE_HISTORIES } from '../../chaos/sim/ownership/histories/leases.ts';
+import { REGION_HISTORIES } from '../../chaos/sim/ownership/histories/regions.ts';
 import { SEAL_HISTORIES } from '../../chaos/sim/ownership/histories/seals.ts';
 import { TAKEOVER_HISTORIES } from '../../chaos/sim/ownership/histories/takeovers.ts';
 import { RANDOMIZED_BUGS, SCRIPTED_BUGS_IN_RANDOMIZED_RUNS } from '../../chaos/sim/ownership/randomized/bugs/index.ts';
@@ -17,6 +18,7 @@ const FILES = {
   'forwarding.ts': FORWARDING_HISTORIES,
   'first-writes.ts': FIRST_WRITE_HISTORIES,
   'seals.ts': SEAL_HISTORIES,
+  'regions.ts': REGION_HISTORIES,
 };
 
 const TEXT = readFileSync(new URL('../../docs/design/histories.md', import.meta.url), 'utf8');
