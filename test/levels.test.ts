@@ -30,7 +30,7 @@ it('only the code that raises a cluster to the floor, or refuses an upgrade belo
     'src/cluster/membership/floor.ts',
     'src/cluster/membership/member-operations.ts',
     'src/cluster/membership/membership.ts',
-    'src/node/objects/main.ts',
+    'src/daemon/floor-check.ts',
     'src/recovery/preparation.ts',
     'src/services/nodes/cluster-status.ts',
     'src/setup/kubernetes/level-check.ts',

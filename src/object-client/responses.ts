@@ -107,7 +107,6 @@ const HINTS = new Map<string, string | readonly Clause[]>([
   ['move-exposes', [cliOnly('choose another destination, or pass --expose')]],
   ['move-occupied', 'move it to a new folder, or first give the destination the same share and revoke the link'],
   ['move-conflict', 'move it to a new folder, or first revoke the share or link of one side'],
-  ['needs-upgrade', 'ask the operator to finish the upgrade'],
   ['unavailable', 'try again later, or notify the operator'],
   ['timeout', 'the request may still take effect; try again later, or notify the operator'],
   ['no-space', 'notify the operator; this is not your quota'],

@@ -9,9 +9,9 @@ const code = (title: string, ...severities: [Severity, ...Severity[]]) => ({ tit
 /** Each code has a title and its possible severities, the usual one first. Causes precede their consequences. */
 export const HEALTH_CODES = {
   'node-starting': code('This node is starting', 'critical'),
-  'upgrade-blocked': code('A member is too old', 'critical'),
   'no-quorum': code('No quorum', 'critical'),
   'no-leader': code('No leader', 'critical'),
+  'upgrade-blocked': code('A member is too old', 'critical'),
   'store-unresponsive': code('The store is unresponsive', 'critical'),
   'store-failing': code('The store is failing', 'critical'),
   'store-full': code('The store is full', 'critical'),

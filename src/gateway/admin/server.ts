@@ -160,7 +160,7 @@ function addProbes(app: FastifyInstance, options: HttpServerOptions): void {
   app.get('/readyz', { config: { role: 'public' } }, () => {
     if (options.isReady()) return { status: 'ready' };
     throw new ArchipelagoError('unavailable', 'this node has no lease', {
-      hint: 'it gets one as soon as a quorum of the nodes is up',
+      hint: 'it needs a quorum and the store; `archipelago health` shows what is missing',
     });
   });
   app.get('/metrics', { config: { role: 'reader' } }, async (_request, reply) => {

@@ -110,10 +110,6 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   locked: ['AccessDenied', 'Object lock protects this version with a retention or a legal hold.'],
   'md5-mismatch': ['BadDigest'],
   'name-taken': ['BucketAlreadyExists'],
-  'needs-upgrade': [
-    'NotImplemented',
-    'This feature is available after an administrator has run `cluster upgrade --finish`.',
-  ],
   'no-container': ['NoSuchBucket'],
   'no-lock': ['InvalidRequest', 'The bucket does not have object lock. Enable it first.'],
   'no-object': ['NoSuchKey'],

@@ -77,7 +77,6 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'md5-mismatch': [422, 'The ETag of the request does not match the MD5 of its body.'],
   'hashmap-mismatch': [422, 'The ETag of the request is neither the ETag nor the Merkle hash of the hashmap.'],
   'rate-limited': [429, 'The account has exceeded its request rate. Send the request again later.'],
-  'needs-upgrade': [501, 'This feature is available after an administrator has run `cluster upgrade --finish`.'],
   'policy-changed': [503, 'The bucket policy changed during the request. Send it again.'],
   'stale-source': [503, 'The source of the data changed during the request. Send it again.'],
   'hashmaps-busy': [503, 'Too many requests with long hashmaps are in flight. Send it again.'],

@@ -24,6 +24,7 @@ import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { becomeDaemonProcess, saveCompiledModules } from '../../daemon/daemon-process.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../daemon/flags.ts';
+import { refuseStartBelowFloor } from '../../daemon/floor-check.ts';
 import { FrontPort } from '../../daemon/front/port.ts';
 import { openLog } from '../../daemon/log.ts';
 import { NbdAlias } from '../../daemon/nbd-alias.ts';
@@ -264,6 +265,7 @@ function serveNbd(
 }
 
 async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
+  refuseStartBelowFloor(table.level);
   const { notices, servers, kept, routes } = data();
   data().healings.setStamp(table.cacheStamp);
   notices.liveness({ livenessEpoch });

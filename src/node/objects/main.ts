@@ -19,11 +19,11 @@ import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { lowerCpuPriority } from '../../daemon/cpu-priority.ts';
 import { becomeDaemonProcess } from '../../daemon/daemon-process.ts';
+import { refuseStartBelowFloor } from '../../daemon/floor-check.ts';
 import { openLog } from '../../daemon/log.ts';
 import { openStore } from '../../daemon/open-store.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { DamageRecord } from '../../objects/index.ts';
-import { FLOOR_LEVEL } from '../../registry/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import type { DiskLayouts } from '../../services/disk-objects/disk-layouts.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
@@ -95,11 +95,7 @@ process.on('SIGHUP', reload);
 async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
   becomeDaemonProcess(log);
-  // A control process of the previous version may start this file, and does not wait for the floor.
-  if ((await channel.request('level', {})) < FLOOR_LEVEL)
-    throw new ArchipelagoError('unsupported-version', "the cluster's feature level is too low for this gateway", {
-      hint: 'restart the node',
-    });
+  refuseStartBelowFloor(await channel.request('level', {}));
   const blockStore = await openStore(config, true, log, { reserve: 'use', servesGuests: false });
   store = blockStore;
   const files = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;

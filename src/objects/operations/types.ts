@@ -8,7 +8,7 @@ export type ObjectErrorReason =
   | Refusal
   | ('part-number' | 'part-order' | 'bad-part' | 'small-part')
   | ('manifest-by-url' | 'manifest-reach' | 'bad-manifest' | 'too-many-segments')
-  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'needs-upgrade' | 'rate-limited')
+  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'rate-limited')
   | ('account-name' | 'container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-range')
   | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy')
   | ('manifest-account' | 'own-segment' | 'other-policy' | 'restricted-key');

@@ -64,7 +64,10 @@ export async function clusterStatus(
   const copyBehindMs = statuses.get(leader ?? '')?.store?.copyBehindMs;
   // A learner has no election timeout, so it keeps reporting a leader that has failed.
   const quorum = leader !== null && (leader === cluster.node || links.isConnected(leader));
-  const waitsFor = isAtFloor(registry) ? [] : olderMembers(nodes);
+  // The raise depends on the versions in the registry, which a starting member has yet to update.
+  const waitsFor = isAtFloor(registry)
+    ? []
+    : olderMembers(registry.nodes()).filter(({ name }) => name !== cluster.node);
   return {
     leader,
     term,

@@ -111,7 +111,7 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
   registryChanged(change: RegistryChange): void {
     if (change.kind === 'damage') this.notified?.notify('damageChanged', change);
     if (change.kind === 'reset' || (change.kind === 'eviction' && change.isTotal))
-      this.notified?.notify('damageEntries', { entries: this.options.registry.damageEntries() ?? [] });
+      this.notified?.notify('damageEntries', { entries: this.options.registry.damageEntries() });
   }
 
   stop(): void {

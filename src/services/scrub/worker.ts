@@ -175,7 +175,7 @@ export class ScrubWorker implements LeaderWorker {
     const handlers = {
       scrubbed,
       volumes: ({ from }: { from: VolumeId }) => this.volumes(from),
-      damageEntries: () => this.options.registry.damageEntries() ?? [],
+      damageEntries: () => this.options.registry.damageEntries(),
       changeDamage: (command: DamageCommand) => propose<DamageCommand['type']>(command),
     };
     const jobOptions = { ...STORE_WATCHDOG, handlers, clock, signal };

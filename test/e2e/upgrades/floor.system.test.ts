@@ -77,7 +77,7 @@ requireTools(['tar'])('a cluster below the floor', () => {
       lose(cluster, 'n2', 'n3');
       await cluster.start('n1');
       const { health } = await waitingFor(cluster, 'n1', false, ['n2', 'n3']);
-      expect(health.findings[0]).toMatchObject({
+      expect(health.findings[1]).toMatchObject({
         code: 'upgrade-blocked',
         hint: expect.stringContaining('node recover'),
       });

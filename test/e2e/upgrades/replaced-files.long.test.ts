@@ -14,9 +14,10 @@ import { versionOf } from '../../../src/registry/levels.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ROOT } from '../../tiers.ts';
 import { qemuIo, temporaryDirectory } from '../support/clients.ts';
-import { type Cluster, startCluster } from '../support/cluster.ts';
+import { type Cluster, newCluster, startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { atTestEnd } from '../support/processes.ts';
+import { logOf } from '../support/samples.ts';
 import { eventually } from '../support/wait.ts';
 
 /** Large enough for both digest threads. */
@@ -79,6 +80,18 @@ async function expectDocumentLimit({ storageUrls, token }: FileService): Promise
 }
 
 requireTools(['git', 'npm', 'qemu-io'])('a node whose files were replaced', () => {
+  it('starts no data process of this version below the floor', async () => {
+    const home = temporaryDirectory();
+    install(await previousRelease(), home);
+    const cluster = await newCluster();
+    cluster.launcher = join(home, 'bin/archipelago.js');
+    await cluster.up('--nodes', '1', '--store', 'file', '--keep-level');
+    install(ROOT, home);
+    await cluster.killData('n1');
+    const refusal = `version ${VERSION} is installed, and serves nothing at feature level 1`;
+    await eventually('the data process refuses to serve', () => logOf(cluster, 'n1').includes(refusal));
+  });
+
   it('of the previous version keeps serving, and asks for a restart to run jobs', async () => {
     const version = versionOf(PREVIOUS_LEVEL);
     await mockS3Endpoint();

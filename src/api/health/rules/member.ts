@@ -26,10 +26,11 @@ export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFa
 }
 
 function checkFloor({ waitsFor = [], quorum }: ClusterView): HealthProblem | false {
-  const withoutQuorum = quorum ? '' : ' Without a quorum, read `archipelago node recover --help` instead.';
   return problemOf('upgrade-blocked', 'node', waitsFor, () => ({
-    message: `This node ${describeWait(waitsFor)}.`,
-    hint: `To end the wait, ${waitHint(waitsFor)}.${withoutQuorum}`,
+    message: `${quorum ? 'This node' : 'By its last known state, this node'} ${describeWait(waitsFor)}.`,
+    hint: quorum
+      ? `To end the wait, ${waitHint(waitsFor)}.`
+      : 'Start the other nodes with this version. If most are lost, read `archipelago node recover --help`.',
   }));
 }
 
@@ -128,7 +129,9 @@ function checkZones({ nodes }: ClusterView): HealthProblem | false {
   };
 }
 
-function checkVersions({ nodes, quorum, level, latestLevel }: ClusterView): HealthProblem | false {
+function checkVersions({ nodes, quorum, level, latestLevel, waitsFor }: ClusterView): HealthProblem | false {
+  // Its advice would prolong the wait.
+  if (waitsFor) return false;
   const known = nodes.filter(({ version }) => version !== '');
   const versions = [...new Set(known.map(({ version }) => version))];
   const finish = '`archipelago cluster upgrade --finish`';
