@@ -61,13 +61,13 @@ it('a mute changes the exit status, but does not make the cluster healthy', asyn
 });
 
 it('a dead cluster is critical, but a refusal stays an error', async () => {
-  const { status, text } = await run('health --json', ONE_DOWN, `${node.socketPath}.missing`);
+  const { status, text } = await run('health --json', assessed(ONE_DOWN), `${node.socketPath}.missing`);
   expect([status, JSON.parse(text)]).toMatchObject([
     1,
     { status: 'critical', findings: [{ code: 'cluster-unreachable' }] },
   ]);
   node.admin.failure = new ArchipelagoError('forbidden', 'refused');
-  await expect(run('health', ONE_DOWN)).rejects.toMatchObject({ code: 'forbidden' });
+  await expect(run('health', assessed(ONE_DOWN))).rejects.toMatchObject({ code: 'forbidden' });
   node.admin.failure = undefined;
 });
 
@@ -82,7 +82,7 @@ it('lists the nodes', async () => {
     { drained: 'until-restart', lease: false },
     { ...DOWN, drained: 'maintenance', version: '' },
   ]);
-  expect((await run('ls', view)).text).toMatchInlineSnapshot(`
+  expect((await run('ls', assessed(view))).text).toMatchInlineSnapshot(`
     "NODE  HOST   ADDRESS        ROLE    STATE                VOLUMES  GATEWAY  VERSION
     n1    alpha  10.0.0.1:7001  leader  up                         0  serving  0.5.0
     n2    -      -              voter   up,no-lease,drained        0  serving  0.5.0
