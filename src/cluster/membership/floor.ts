@@ -39,10 +39,10 @@ export function isAtFloor({ level }: Pick<Registry, 'level'>): boolean {
   return level >= FLOOR_LEVEL;
 }
 
-/** A first member that has never started has no version, and does not count. */
+/** A first member that has never started has no record in the registry, and so does not count. */
 export function olderMembers(members: readonly OlderMember[]): OlderMember[] {
   return members
-    .filter(({ version }) => version !== '' && !supportsLevel(version, FLOOR_LEVEL))
+    .filter(({ version }) => !supportsLevel(version, FLOOR_LEVEL))
     .map(({ name, version }) => ({ name, version }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -67,9 +67,13 @@ export class Floor {
 
   /** Resolves when this node has applied the raise, whichever node has proposed it. */
   whenReached(): Promise<void> {
+    if (this.isReached) return Promise.resolve();
     const { promise, resolve } = Promise.withResolvers<void>();
-    if (this.isReached) resolve();
-    else this.options.registry.onChange(() => this.isReached && resolve());
+    const unsubscribe = this.options.registry.onChange(() => {
+      if (!this.isReached) return;
+      unsubscribe();
+      resolve();
+    });
     return promise;
   }
 
