@@ -7,6 +7,7 @@ import { z } from 'zod';
 import { ArchipelagoError, pathExists, writeAtomically } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import type { Start } from './status-record.ts';
+import { type StoreMarkFile, storeMarkFile } from './store-mark.ts';
 
 const FORMAT_VERSION = 1;
 
@@ -42,12 +43,15 @@ export interface StartRecord {
   read(): Promise<KnownStart | null>;
   /** Resolves when the start is durable. */
   write(start: RecordedStart): Promise<void>;
+  /** Without it, a start does not detect an earlier copy of the store. */
+  readonly storeMark?: StoreMarkFile;
 }
 
 /** The caller must hold the directory's lock. */
 export function startFile(raftDirectory: string): StartRecord {
   const path = join(raftDirectory, 'start.json');
   return {
+    storeMark: storeMarkFile(raftDirectory),
     async read() {
       if (!pathExists(path)) return null;
       const { formatVersion: _, place, incarnation = 0, ...known } = parse(path);

@@ -4,12 +4,16 @@
  * acknowledged. The directory alone cannot reveal that. So the node counts its starts, first on its disk and then in a
  * status record in the store, which also has its Raft position. It compares the two before it participates.
  *
+ * The node also checks the other direction, at its start and before each update: it refuses a store whose record is
+ * behind its store mark, because that store has lost acknowledged writes.
+ *
  * Only a start needs the store. Later updates of the record serve the next start, and nothing waits for them.
  */
-import { ArchipelagoError, type Clock, type Log, pause, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, CoalescedRuns, type Log, pause, type Timer } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { KnownStart, RecordedStart, StartRecord } from './start-file.ts';
 import { type OwnStatusRecord, type Start, type StatusRecord, voteOf } from './status-record.ts';
+import { firstMark, isBehindMark, type StoreMark, withFailedWrite } from './store-mark.ts';
 
 /** Interval between updates of the status record. */
 const UPDATE_MS = 2_000;
@@ -29,8 +33,8 @@ export interface StatusRecorderOptions {
   /** Returns a unique id for this start. */
   readonly drawRun: () => string;
   /**
-   * Called if a later process runs as this node, or if the cluster was recovered without it. This process must then
-   * exit immediately.
+   * Called if a later process runs as this node, if the cluster was recovered without it, or if the store has become an
+   * earlier copy. This process must then exit immediately.
    */
   readonly onReplaced: (error: ArchipelagoError) => void;
 }
@@ -45,6 +49,10 @@ export class StatusRecorder {
   private timer: Timer | null = null;
   private writing: Promise<void> | null = null;
   private updatedMs: number;
+  private mark = firstMark('', 0);
+  /** The `writes` of the last record that the store has acknowledged. */
+  private storedWrites = 0;
+  private readonly markWrites = new CoalescedRuns(() => this.saveMark());
 
   constructor(options: StatusRecorderOptions) {
     this.options = options;
@@ -58,8 +66,8 @@ export class StatusRecorder {
 
   /**
    * Writes status records to this store from now on. The first call resolves when the node may participate. It rejects
-   * with a store error, or permanently with `corrupt` (rolled-back directory), `in-use` (the node runs elsewhere) or
-   * `removed` (the cluster was recovered without it).
+   * with a store error, or permanently with `corrupt` (rolled-back directory or store), `in-use` (the node runs
+   * elsewhere) or `removed` (the cluster was recovered without it).
    */
   async use(store: OwnStatusRecord): Promise<void> {
     this.start ??= await this.begin(store);
@@ -77,8 +85,11 @@ export class StatusRecorder {
     this.timer?.cancel();
     await this.writing;
     if (this.store === null || this.last === null) return;
-    await this.store.write(this.next({ ...this.last, stopped: true }));
+    const { store } = this;
     this.store = null;
+    // The mark lags by one write. With a second one, it exposes every copy from before the stop.
+    for (let count = 0; count < 2; count++) await this.put(store, this.next({ ...this.last, stopped: true }));
+    await this.markWrites.run();
   }
 
   private schedule(): Timer {
@@ -98,6 +109,9 @@ export class StatusRecorder {
     if (incarnation !== newest) throw incarnationMismatchError(node, incarnation, newest);
     const missing = found === null ? null : this.findMissingState(found, known);
     if (missing !== null) throw rolledBackError(node, missing);
+    const mark = record.storeMark?.read() ?? null;
+    if (found !== null && mark !== null && mark.run === known?.run && isBehindMark(found, mark))
+      throw earlierStoreError(node, found, mark);
     const mayRunElsewhere = found !== null && !found.stopped && known?.hasEnded !== true;
     if (mayRunElsewhere) {
       log.info({}, 'checking whether this node is running elsewhere, because its last run did not end on this host');
@@ -107,6 +121,9 @@ export class StatusRecorder {
     const start = { starts: Math.max(found?.starts ?? 0, known?.starts ?? 0) + 1, run: drawRun(), incarnation };
     // Write locally first: a start that only the store had would look like a rolled-back disk.
     await record.write(start);
+    this.storedWrites = found?.writes ?? 0;
+    this.mark = firstMark(start.run, this.storedWrites);
+    void this.markWrites.run();
     await this.write(store, { starts: start.starts, run: start.run }, found);
     // Another copy of the directory may have started at the same time. The last writer wins.
     if (mayRunElsewhere) await pause(clock, UPDATE_MS);
@@ -147,7 +164,7 @@ export class StatusRecorder {
       stopped: false,
     };
     try {
-      await store.write(statusRecord);
+      await this.put(store, statusRecord);
     } catch (error) {
       // A full store cannot take a node's first record. The node then runs without rollback detection.
       if (found !== null || ArchipelagoError.from(error, 'the first node status record').code !== 'no-space')
@@ -160,6 +177,29 @@ export class StatusRecorder {
     }
     this.last = statusRecord;
     this.updatedMs = this.options.clock.nowMs();
+  }
+
+  /** Writes a status record, and advances the mark. It does not wait for the local disk, which may be stalled. */
+  private async put(store: OwnStatusRecord, statusRecord: StatusRecord): Promise<void> {
+    try {
+      await store.write(statusRecord);
+      // The mark lags by one write, because a directory store returns the previous record if the last one is damaged.
+      this.mark = { ...this.mark, minWrites: this.storedWrites };
+      this.storedWrites = statusRecord.writes;
+    } catch (error) {
+      this.mark = withFailedWrite(this.mark, statusRecord.writes);
+      throw error;
+    } finally {
+      void this.markWrites.run();
+    }
+  }
+
+  private async saveMark(): Promise<void> {
+    const { record, log } = this.options;
+    // An outdated mark only weakens the check, so a full or failing local disk must not stop the node here.
+    await record.storeMark
+      ?.write(this.mark)
+      .catch((error: unknown) => log.debug({ error: String(error) }, 'cannot update the store mark'));
   }
 
   private next(statusRecord: StatusRecord): StatusRecord {
@@ -195,8 +235,14 @@ export class StatusRecorder {
       onReplaced(runsElsewhereError(node));
       return;
     }
+    // A write would erase the evidence.
+    if (found !== null && isBehindMark(found, this.mark)) {
+      onReplaced(earlierStoreError(node, found, this.mark));
+      return;
+    }
     const furthest = place.index > last.index ? place : last;
-    await store.write(
+    await this.put(
+      store,
       this.next({
         ...last,
         term: place.term,
@@ -218,6 +264,17 @@ function rolledBackError(node: string, missing: string): ArchipelagoError {
   });
 }
 
+const EARLIER_STORE_HINT =
+  'restore the latest version of the store; if the rollback is intended, stop all nodes and run ' +
+  '`archipelago node recover` on one of them; see docs/guides/disaster-recovery.md';
+
+function earlierStoreError(node: string, { writes }: StatusRecord, { minWrites }: StoreMark): ArchipelagoError {
+  const message =
+    `the store is an earlier copy: it has update ${writes} of the status record of node ${node}, ` +
+    `but had acknowledged update ${minWrites}`;
+  return new ArchipelagoError('corrupt', message, { hint: EARLIER_STORE_HINT });
+}
+
 function interruptedRecoveryError(node: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the recovery of node ${node} was interrupted`, {
     hint: 'run `archipelago node recover` again',
@@ -227,11 +284,10 @@ function interruptedRecoveryError(node: string): ArchipelagoError {
 /** Returns the error for an incarnation mismatch. The store can only be behind if it was itself rolled back. */
 function incarnationMismatchError(node: string, own: number, newest: number): ArchipelagoError {
   if (own > newest) {
-    const hint = 'restore the latest version of the store';
     return new ArchipelagoError(
       'corrupt',
       `the store is an earlier copy: it has incarnation ${newest} of the cluster, but node ${node} has ${own}`,
-      { hint },
+      { hint: EARLIER_STORE_HINT },
     );
   }
   return new ArchipelagoError(

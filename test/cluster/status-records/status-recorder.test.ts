@@ -2,17 +2,18 @@
  * Nodes that start from an older copy of their directory, or from two copies, with real directories and logs and a
  * shared store.
  */
-import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { type ArchipelagoError, Prng, silentLog } from '../../../src/base/index.ts';
+import { ArchipelagoError, Prng, silentLog } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { startFile } from '../../../src/cluster/status-records/start-file.ts';
 import {
   decodeStatusRecord,
   encodeStatusRecord,
+  type StatusRecord,
   statusRecordStore,
 } from '../../../src/cluster/status-records/status-record.ts';
 import { StatusRecorder } from '../../../src/cluster/status-records/status-recorder.ts';
@@ -235,6 +236,131 @@ describe('a node', () => {
       code: 'corrupt',
       message: expect.stringMatching(/the store is an earlier copy/),
     });
+  });
+});
+
+describe('the check of the store', () => {
+  const EARLIER = { code: 'corrupt', message: expect.stringMatching(/^the store is an earlier copy/) };
+  const markPath = () => join(root, 'n1/store-mark');
+  const wait = (ms: number) => pass(new Promise<void>((resolve) => clock.setTimer(ms, resolve)));
+  const putRecord = (record: StatusRecord) => store.writeStatusRecord('n1', encodeStatusRecord(record));
+  /** Waits for that many updates, and until the mark of the last one is on the disk. */
+  async function updates(count: number): Promise<void> {
+    const wanted = (await note()).writes + count;
+    const { storeMark } = startFile(join(root, 'n1'));
+    while ((storeMark!.read()?.minWrites ?? 0) < wanted - 1) await wait(100);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+  async function stop(node: Running): Promise<void> {
+    await node.raft.stop();
+    await pass(node.notes.end());
+  }
+
+  it('refuses an earlier copy on every attempt, until the latest store is back', async () => {
+    const node = await start('n1');
+    const early = await note();
+    await updates(2);
+    await node.kill();
+    const latest = await note();
+    await putRecord(early);
+    for (let attempt = 0; attempt < 3; attempt++) await expect(start('n1')).rejects.toMatchObject(EARLIER);
+    await putRecord(latest);
+    await start('n1');
+  });
+
+  it('refuses every copy from before a clean stop, also of an earlier start', async () => {
+    await stop(await start('n1'));
+    const copies = [await note()];
+    const node = await start('n1');
+    copies.push(await note());
+    await stop(node);
+    for (const early of copies) {
+      await putRecord(early);
+      await expect(start('n1')).rejects.toMatchObject(EARLIER);
+    }
+  });
+
+  it('stops a running node, which leaves the record as it is', async () => {
+    const node = await start('n1');
+    const early = await note();
+    await updates(2);
+    await putRecord(early);
+    await wait(5_000);
+    expect(node.replaced[0]).toMatchObject(EARLIER);
+    expect(await note()).toEqual(early);
+  });
+
+  it('accepts the previous record, which replaces a damaged one', async () => {
+    const write = store.writeStatusRecord.bind(store);
+    const written: Uint8Array[] = [];
+    store.writeStatusRecord = (name, bytes) => write(name, written[written.push(bytes) - 1]!);
+    const node = await start('n1');
+    await updates(3);
+    await node.kill();
+    await write('n1', written.at(-2)!);
+    await start('n1');
+  });
+
+  it.each(['a full store', 'a write that arrives late'])('accepts %s', async (fault) => {
+    const node = await start('n1');
+    const write = store.writeStatusRecord.bind(store);
+    const failed: Uint8Array[] = [];
+    store.writeStatusRecord = async (_, bytes) => {
+      failed.push(bytes);
+      throw new ArchipelagoError('no-space', 'the store is full');
+    };
+    while (failed.length < 40) await wait(2_000);
+    if (fault === 'a write that arrives late') {
+      store.writeStatusRecord = write;
+      await updates(45);
+      await write('n1', failed.at(-1)!);
+    }
+    await node.kill();
+    store.writeStatusRecord = write;
+    await start('n1');
+    expect(node.replaced).toEqual([]);
+  });
+
+  it('accepts a write of the previous start that arrives late', async () => {
+    await (await start('n1')).kill();
+    const last = await note();
+    const node = await start('n1');
+    await updates(3);
+    await node.kill();
+    await putRecord({ ...last, writes: last.writes + 1 });
+    await start('n1');
+  });
+
+  it('ignores the mark after a recovery, or a start of a version that does not keep it', async () => {
+    const node = await start('n1');
+    const early = await note();
+    await updates(4);
+    await stop(node);
+    const later = { starts: 2, run: 'e'.repeat(16) };
+    await startFile(join(root, 'n1')).write({ ...later, incarnation: 0 });
+    await putRecord({ ...early, ...later, writes: early.writes + 1 });
+    await start('n1');
+  });
+
+  it.each<[string, () => void]>([
+    ['torn', () => writeFileSync(markPath(), readFileSync(markPath(), 'utf8').replace('"minWrites":', '$&9'))],
+    ['empty', () => writeFileSync(markPath(), '')],
+    ['missing', () => rmSync(markPath())],
+  ])('starts with a mark that is %s', async (_, damage) => {
+    await stop(await start('n1'));
+    damage();
+    await start('n1');
+  });
+
+  it('keeps updating the record while the mark cannot be written', async () => {
+    const node = await start('n1');
+    await updates(2);
+    rmSync(markPath());
+    mkdirSync(markPath());
+    const { writes } = await note();
+    await wait(7_000);
+    expect((await note()).writes).toBeGreaterThanOrEqual(writes + 3);
+    expect(node.notes.storeError).toBeNull();
   });
 });
 
