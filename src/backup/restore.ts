@@ -9,7 +9,7 @@ import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { salvaging } from './salvage/salvage.ts';
-import { damageWarnings } from './source-damage.ts';
+import { damageWarnings, refuseSourceDamage } from './source-damage.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
 import { requireManifest } from './volumes/reading.ts';
 import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
@@ -62,6 +62,7 @@ async function restoreSelection(
 ): Promise<RestoredVolume[]> {
   const members: GroupMember[] = [];
   for (const header of headers) {
+    if (!options.acceptLoss) refuseSourceDamage(header);
     const chosen = await chooseSettings(header, nameOf(header), options, context);
     if (selector.startsWith(LATEST) && options.account !== undefined) {
       if (ACCOUNT_LABEL in header.labels)

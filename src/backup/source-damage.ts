@@ -1,5 +1,6 @@
 /** What a manifest records about damage in the cluster, and what the next backup must read again because of it. */
 import type { SnapshotDamage } from '../api/client/snapshot-damage.ts';
+import { ArchipelagoError } from '../base/index.ts';
 import type { Header } from './manifest.ts';
 
 /** They must fit into a header. */
@@ -31,6 +32,14 @@ export function outdatedBlocks(base: DamageFields, damage: SnapshotDamage): numb
 /** Returns false if damage or a healing may have changed a snapshot since its backup. Null is an unknown state. */
 export function equalsBackup({ sourceDamage, healings }: DamageFields, damage: SnapshotDamage | null): boolean {
   return sourceDamage === undefined && damage?.problem === null && damage.healings === (healings ?? null);
+}
+
+/** A restored volume could not tell the damage from data, so only a user who accepts the loss gets it. */
+export function refuseSourceDamage(header: Pick<Header, 'id' | 'volume' | 'sourceDamage'>): void {
+  const [message] = damageWarnings(header);
+  if (message === undefined) return;
+  const hint = 'use an earlier backup, or add --i-accept-loss to get the data with its damage';
+  throw new ArchipelagoError('corrupt', message, { hint });
 }
 
 export function damageWarnings({ id, volume, sourceDamage }: Pick<Header, 'id' | 'volume' | 'sourceDamage'>): string[] {

@@ -83,6 +83,8 @@ export interface RegistryTable {
   readonly level: number;
   /** The `damageKey` of each entry for which `isDamageTracked` holds. */
   readonly damageKeys?: readonly string[];
+  /** The entries that are not healed. */
+  readonly damagedBlocks?: readonly Pick<DamageEntry, 'generation' | 'index'>[];
   readonly healings?: readonly Healing[];
   /** See `Registry.cacheStamp`. */
   readonly cacheStamp: string;

@@ -12,6 +12,7 @@ import type { Preparation } from './preparation.ts';
 import type { ReadAheadBudget } from './read-ahead/budget.ts';
 import type { BlockBudget } from './serving/block-budget.ts';
 import type { FencePacer } from './serving/fence-pacer.ts';
+import type { KnownDamage } from './serving/known-damage.ts';
 import type { MergeRateLimiter } from './serving/merge.ts';
 
 /** The interface through which volumes change the registry. */
@@ -75,6 +76,8 @@ export interface VolumeContext {
   readonly mergeRateLimiter: MergeRateLimiter | null;
   /** Whether the damage record has the block object as damaged, or as healed with samples of its damage. */
   readonly isOnDamageRecord?: (block: ObjectName) => boolean;
+  /** The block objects that are on that record and not healed. Their reads fail. */
+  readonly damage?: KnownDamage;
   /** Must be called after whatever can leave garbage without a registry change, so that GC scans again (ADR 47). */
   readonly onGarbageEvent?: () => void;
   /** How long I/O is held while no node can serve it, before it fails. */

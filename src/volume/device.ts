@@ -156,6 +156,11 @@ export interface Device extends DeviceDescription {
    * from the snapshot, even if it is a hole now.
    */
   extents(offsetBytes: number, lengthBytes: number, maxExtents?: number, base?: PageRef | null): Promise<Extent[]>;
+  /**
+   * From now on, reads of blocks on the damage record return what the store has, and zeros for what is unreadable. Only
+   * a snapshot has it.
+   */
+  beginRescue?(): void;
   /** Detaches the client. All its I/O must have completed. */
   close(): Promise<void>;
 }

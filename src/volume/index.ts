@@ -37,6 +37,7 @@ export type { RemovalOptions, RemovedVolume } from './removal.ts';
 export type { Resize } from './resize/resize.ts';
 export { BlockBudget } from './serving/block-budget.ts';
 export { FencePacer } from './serving/fence-pacer.ts';
+export type { KnownDamage } from './serving/known-damage.ts';
 export { ClockedMergeRateLimiter } from './serving/merge-rate-limiter.ts';
 export { coordinateGroup } from './snapshots/group-coordinator.ts';
 export type { GroupRequest } from './snapshots/group-members.ts';

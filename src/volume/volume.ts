@@ -413,6 +413,7 @@ export class Volume {
       sizeBytes,
       blockSizeBytes,
       isOnDamageRecord: context.isOnDamageRecord,
+      damage: context.damage,
       mergePolicy: createMergePolicy(context, this.records, this.record.id, map.pages, checkpoint),
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,

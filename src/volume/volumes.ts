@@ -43,6 +43,7 @@ import { releaseVolume } from './operations.ts';
 import { type HandOverResult, handOverVolume } from './ownership/handover.ts';
 import { type RemovalOptions, type RemovedVolume, removeVolume } from './removal.ts';
 import { type Resize, resizeVolume } from './resize/resize.ts';
+import type { KnownDamage } from './serving/known-damage.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { GroupMembers } from './snapshots/group-members.ts';
 import { snapshotVolume } from './snapshots/snapshot.ts';
@@ -76,6 +77,8 @@ export interface OwnedVolume {
 /** A snapshot that clients of this process are attached to. */
 interface OpenSnapshot {
   readonly served: ServedVolume;
+  /** Serves the clients that rescue damaged data, from the same pages. */
+  rescue?: ServedVolume;
   clients: number;
   /** The registry has removed the snapshot, so GC may remove its block objects at any time. */
   removed: boolean;
@@ -266,8 +269,9 @@ export class Volumes implements DeviceDirectory {
       if (opened.clients > 0) return;
       this.snapshots.delete(record.id);
       // Prefetches may outlast the last client.
-      void opened.served.stopAdmitting().then(() => {
+      void Promise.all([opened.served.stopAdmitting(), opened.rescue?.stopAdmitting()]).then(() => {
         opened.served.forgetBlocks();
+        opened.rescue?.forgetBlocks();
         opened.served.pages.close();
       });
     });
@@ -276,20 +280,9 @@ export class Volumes implements DeviceDirectory {
   private openSnapshot(record: VolumeRecord): OpenSnapshot {
     let opened = this.snapshots.get(record.id);
     if (!opened) {
-      const { blockStore, pageCache, blockBudget, readAheadBudget, meter = null } = this.context;
+      const { blockStore, pageCache, damage } = this.context;
       const pages = new PagedTree(blockStore, record.root, pageCache);
-      const { sizeBytes, blockSizeBytes } = record;
-      const served = new ServedVolume({
-        blockStore,
-        pages,
-        owned: null,
-        sizeBytes,
-        blockSizeBytes,
-        meter,
-        blockBudget,
-        readAheadBudget,
-      });
-      opened = { served, clients: 0, removed: false };
+      opened = { served: serveSnapshot(this.context, record, pages, damage), clients: 0, removed: false };
       this.snapshots.set(record.id, opened);
     }
     return opened;
@@ -642,6 +635,17 @@ class VolumeDevice implements Device {
   }
 }
 
+function serveSnapshot(
+  context: VolumeContext,
+  { sizeBytes, blockSizeBytes }: Pick<VolumeRecord, 'sizeBytes' | 'blockSizeBytes'>,
+  pages: PagedTree,
+  damage: KnownDamage | undefined,
+): ServedVolume {
+  const { blockStore, blockBudget, readAheadBudget, meter = null } = context;
+  const sizes = { sizeBytes, blockSizeBytes };
+  return new ServedVolume({ blockStore, pages, owned: null, ...sizes, damage, meter, blockBudget, readAheadBudget });
+}
+
 class SnapshotDevice implements Device {
   readonly volumeId: VolumeId;
   readonly sizeBytes: number;
@@ -650,6 +654,8 @@ class SnapshotDevice implements Device {
   readonly minBlockBytes: number;
   private readonly name: string;
   private readonly opened: OpenSnapshot;
+  private readonly context: VolumeContext;
+  private served: ServedVolume;
   private readonly meter: IoMeter | null;
   private readonly counters: VolumeCounters;
   private release: (() => void) | null;
@@ -667,6 +673,8 @@ class SnapshotDevice implements Device {
     this.blockSizeBytes = record.blockSizeBytes;
     this.minBlockBytes = minBlockOf(context);
     this.opened = opened;
+    this.context = context;
+    this.served = opened.served;
     this.meter = context.meter ?? null;
     this.counters = counters;
     this.release = release;
@@ -684,7 +692,14 @@ class SnapshotDevice implements Device {
       );
     else if (this.opened.removed)
       io.done(new ArchipelagoError('not-found', `snapshot '${this.name}' was removed`, { reason: 'volume-removed' }));
-    else if (withinBounds(io, this.sizeBytes)) this.opened.served.submit(io);
+    else if (withinBounds(io, this.sizeBytes)) this.served.submit(io);
+  }
+
+  beginRescue(): void {
+    const { opened, context } = this;
+    const { damage, pages } = opened.served;
+    opened.rescue ??= serveSnapshot(context, this, pages, { has: (object) => damage.has(object), isRescue: true });
+    this.served = opened.rescue;
   }
 
   extents(offset: number, length: number, maxExtents = MAX_EXTENTS, base?: PageRef | null): Promise<Extent[]> {

@@ -98,6 +98,7 @@ export async function startNode() {
       snapshots.push(image);
       return createBackup({ volume: 'disk', ...options }, context);
     },
-    restore: async (id: string) => (await restoreBackup({ id, name: 'copy' }, context)) as unknown as RamVolume,
+    restore: async (id: string, acceptLoss = false) =>
+      (await restoreBackup({ id, name: 'copy', acceptLoss }, context)) as unknown as RamVolume,
   };
 }

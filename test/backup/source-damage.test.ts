@@ -1,6 +1,7 @@
 /** Backups of a volume whose second block changes without a write, through damage and healing. */
 import { expect, it } from 'vitest';
 import { NO_DAMAGE, type SnapshotDamage } from '../../src/api/client/snapshot-damage.ts';
+import { withBackupDisk } from '../../src/backup/serve/open.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { BLOCK_BYTES, startNode } from './fake-node.ts';
@@ -50,8 +51,29 @@ it.each([
   const { id, sourceDamage, warnings } = await backUp(WRONG, before, after);
   const warning = expect.stringContaining(`was taken of damaged data: ${sourceDamage}`);
   expect(warnings).toEqual([warning]);
-  expect(Reflect.get(await restore(id), 'warnings')).toContainEqual(warning);
+  await expect(restore(id)).rejects.toMatchObject({ code: 'corrupt', message: warning });
+  expect(Reflect.get(await restore(id, true), 'warnings')).toContainEqual(warning);
   expect(await verifyBackups([], context)).toMatchObject({ ok: true, backups: [{ sourceDamage }] });
+});
+
+it('serves a backup without its damaged blocks, even if they are holes, unless the loss is accepted', async () => {
+  const { backUp, context } = await start();
+  const { id } = await backUp(WRONG, DAMAGED);
+  const image = Buffer.alloc(WRONG.length);
+  await withBackupDisk(id, context, async (disk) => {
+    for (const block of [0, 2]) await disk.read(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES));
+    for (const offset of [BLOCK_BYTES - 1, 2 * BLOCK_BYTES - 1])
+      await expect(disk.read(offset, Buffer.alloc(2))).rejects.toMatchObject({ code: 'corrupt' });
+    expect(disk.extents(0, WRONG.length, 9)).toEqual([{ lengthBytes: WRONG.length, allocated: true }]);
+  });
+  await withBackupDisk(id, context, (disk) => disk.read(0, image), true);
+  expect(image.equals(WRONG)).toBe(true);
+});
+
+it.each([null, []])('does not serve a backup whose damage is at an unknown place (%j)', async (damagedBlocks) => {
+  const { backUp, context } = await start();
+  const { id } = await backUp(WRONG, { ...DAMAGED, damagedBlocks });
+  await expect(withBackupDisk(id, context, async () => undefined)).rejects.toThrow('was taken of damaged data');
 });
 
 it('keeps the chunks from before the damage', async () => {

@@ -15,23 +15,31 @@ export class BackupDisk {
   private readonly manifest: Manifest;
   private readonly table: Manifest['table'];
   private readonly cache: ChunkCache;
+  private readonly damagedBlocks: readonly number[];
   private readonly maxAheadChunks: number;
   /** For each recently read chunk, the number of consecutive chunks before it that were read too. */
   private readonly streaks = new BoundedMap<number, number>(TRACKED_CHUNKS);
   private readonly prefetching = new Set<number>();
 
-  constructor(manifest: Manifest, cache: ChunkCache) {
+  /** Reads of the `damagedBlocks` fail. */
+  constructor(manifest: Manifest, cache: ChunkCache, damagedBlocks: readonly number[] = []) {
     const { header, table } = manifest;
     this.manifest = manifest;
     this.header = header;
     this.sizeBytes = header.size;
     this.table = table;
     this.cache = cache;
+    this.damagedBlocks = damagedBlocks;
     this.maxAheadChunks = Math.min(READ_AHEAD.chunks, Math.ceil(READ_AHEAD.bytes / header.chunkSize));
   }
 
   /** Throws `corrupt` if the range has a damaged or missing chunk. Never changes `into` after it has settled. */
   async read(offsetBytes: number, into: Uint8Array): Promise<void> {
+    const damagedAt = this.findDamage(offsetBytes, offsetBytes + into.length);
+    if (damagedAt !== null) {
+      const message = `cannot read backup ${this.header.id} at offset ${damagedAt}: it was damaged in the cluster`;
+      throw new ArchipelagoError('corrupt', message, { hint: 'use an earlier backup, or add --i-accept-loss' });
+    }
     const parts = [...this.split(offsetBytes, into.length)];
     const reads = parts.map(async ({ index, start, end }) => {
       const copies = (await sourceRangesIn(this.manifest, index, start, end)).map(async (range) => {
@@ -49,12 +57,20 @@ export class BackupDisk {
   extents(offsetBytes: number, lengthBytes: number, maxExtents: number) {
     const extents: { lengthBytes: number; allocated: boolean }[] = [];
     for (const { index, start, end } of this.split(offsetBytes, lengthBytes)) {
-      const [last, allocated] = [extents.at(-1), this.table.has(index)];
+      // A client would not read a damaged block that is reported as a hole.
+      const [last, allocated] = [extents.at(-1), this.table.has(index) || this.findDamage(start, end) !== null];
       if (last?.allocated === allocated) last.lengthBytes += end - start;
       else if (extents.length < maxExtents) extents.push({ lengthBytes: end - start, allocated });
       else break;
     }
     return extents;
+  }
+
+  /** Returns the offset of a damaged block that overlaps the range, or null. */
+  private findDamage(start: number, end: number): number | null {
+    const { blockSize } = this.header;
+    const block = this.damagedBlocks.find((each) => each * blockSize < end && start < (each + 1) * blockSize);
+    return block === undefined ? null : block * blockSize;
   }
 
   private *split(offsetBytes: number, lengthBytes: number) {

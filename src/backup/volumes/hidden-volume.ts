@@ -17,6 +17,7 @@ import { commonPages, differingRuns } from '../layers/pages.ts';
 import type { Header } from '../manifest.ts';
 import { awaitCleanup, inJob, type JobContext } from '../session.ts';
 import { type ChunkHashes, chunkLength, type Geometry, totalLength } from '../table.ts';
+import { hasCode } from '../target/errors.ts';
 import { randomId } from '../target/format.ts';
 import { joinRanges, readBackup, UNKNOWN } from './fetching.ts';
 import { chunkKeyOf, countWindows, readWindow, type StoredDisk, type Window, windowKey } from './reading.ts';
@@ -91,8 +92,8 @@ export class HiddenVolume {
     const write = async (offset: number, data: Uint8Array) => {
       const index = Math.floor(offset / header.chunkSize);
       this.changedChunks.add(index);
-      const hasData = present.table.has(index);
-      await patch(disk, offset, hasData ? await disk.read(offset, data.length) : null, data);
+      const current = present.table.has(index) ? await readSource(disk, offset, data.length) : null;
+      await (current === 'damaged' ? disk.write(offset, data) : patch(disk, offset, current, data));
       unflushedBytes += data.length;
       if (unflushedBytes < FLUSH_BYTES) return;
       unflushedBytes = 0;
@@ -139,7 +140,8 @@ export class HiddenVolume {
       if (hashes.has(index) && relatives.some((each) => chunkKeyOf(each, index) === hashes.get(index))) return;
       const window = { offset: index * chunkSize, length: chunkSize };
       const variants = await readVariants(relatives, window, cache);
-      const current = await disk.read(window.offset, chunkLength(geometry, index));
+      const current = await readSource(disk, window.offset, chunkLength(geometry, index));
+      if (current === 'damaged') return void hashes.set(index, UNKNOWN);
       const common = commonPages(current, variants);
       await patch(disk, window.offset, current, common);
       if (!isZero(common)) hashes.set(index, await context.target.hash(common));
@@ -243,8 +245,9 @@ export class HiddenVolume {
     }
     const hashes: ChunkHashes = new Map();
     await forEachBounded(allocated, parallelChunks(chunkSize), async (index) => {
-      const data = await disk.read(index * chunkSize, chunkLength({ size, chunkSize }, index));
-      if (!isZero(data)) hashes.set(index, await this.context.target.hash(data));
+      const data = await readSource(disk, index * chunkSize, chunkLength({ size, chunkSize }, index));
+      if (data === 'damaged') hashes.set(index, UNKNOWN);
+      else if (!isZero(data)) hashes.set(index, await this.context.target.hash(data));
       this.advance(0);
     });
     return { header: { size, chunkSize }, table: hashes };
@@ -255,6 +258,14 @@ export class HiddenVolume {
     this.doneBytes += bytes;
     this.context.onProgress?.({ doneBytes: this.doneBytes, totalBytes: this.totalBytes || null });
   }
+}
+
+/** Damage in the source of the clone must not fail a restore, which overwrites it. A lost connection fails that too. */
+function readSource(disk: NbdClient, offset: number, length: number): Promise<Uint8Array | 'damaged'> {
+  return disk.read(offset, length).catch((error: unknown) => {
+    if (!hasCode(error, 'io-error')) throw error;
+    return 'damaged';
+  });
 }
 
 function patch(disk: NbdClient, offset: number, current: Uint8Array | null, wanted: Uint8Array): Promise<void> {

@@ -28,6 +28,7 @@ export type PlannedResult = RestoredItem & { snapshotAt?: string };
 export interface PlanRequest extends OlderCopyPolicy {
   readonly clusterId: string;
   readonly items: readonly RestoreItem[];
+  readonly acceptLoss?: boolean | undefined;
 }
 
 export interface PlannedItem {
@@ -89,7 +90,10 @@ export async function planRestore(request: PlanRequest, context: ClusterContext)
       if (header === null) throw noSuchBackup(context.target, result.backup);
       headers.set(header.id, header);
       result.dataBytes = header.dataBytes;
-      if (result.state === 'planned') result.warnings.push(...damageWarnings(header));
+      const [damage] = damageWarnings(header);
+      if (result.state !== 'planned' || damage === undefined) return;
+      if (request.acceptLoss) result.warnings.push(damage);
+      else markFailed(result, `${damage}; --i-accept-loss restores it with the damage`);
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'not-found', 'io-error')) throw error;
       if (result.state === 'planned') markFailed(result, error.message);

@@ -123,7 +123,11 @@ export class NodeLiveness {
   private table(): RegistryTable {
     const { registry } = this.options;
     const entries = registry.damageEntries();
-    const damage = { damageKeys: entries.filter(isDamageTracked).map(damageKey), healings: healingsOf(entries) };
+    const damage = {
+      damageKeys: entries.filter(isDamageTracked).map(damageKey),
+      damagedBlocks: entries.flatMap(({ generation, index, isHealed }) => (isHealed ? [] : { generation, index })),
+      healings: healingsOf(entries),
+    };
     const { level, cacheStamp } = registry;
     return { volumes: registry.sortedRecords(), nodes: registry.nodes(), level, cacheStamp, ...damage };
   }

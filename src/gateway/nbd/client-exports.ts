@@ -12,7 +12,15 @@ import {
   type DeviceDirectory,
   VolumeCatalog,
 } from '../../volume/index.ts';
-import { clusterIn, expectsReplaced, isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
+import {
+  clusterIn,
+  expectsReplaced,
+  isGuestExport,
+  isHostDevice,
+  isRescueExport,
+  openingIn,
+  volumeOf,
+} from './export-names.ts';
 import { readOnlyDevice } from './read-only-device.ts';
 
 /** How a connection has ended. A client that has not closed it may reconnect. */
@@ -164,7 +172,11 @@ export class ClientExports {
 
   private async open(exportName: string): Promise<Device> {
     const name = volumeOf(exportName);
-    const attach = (address: string) => this.directory.attach(address, openingIn(exportName), isHostDevice(exportName));
+    const attach = async (address: string) => {
+      const device = await this.directory.attach(address, openingIn(exportName), isHostDevice(exportName));
+      if (isRescueExport(exportName)) device.beginRescue?.();
+      return device;
+    };
     if (this.client === null) return attach(name);
     const device = await attach(this.addressOf(await this.findToAttach(name)));
     // The grant may have changed while the volume waited for an owner.

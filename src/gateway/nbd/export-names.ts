@@ -9,6 +9,7 @@
  * - `device/VOLUME/OPENING/CLUSTER` is for a host device (`volume map`), which reconnects whenever its connection ends.
  *   OPENING may be empty, and the last two parts are optional. A further part `replaced` is for a read-only device
  *   that was mapped after its volume was replaced.
+ * - `rescue/id:N` is for a backup or a rescue export of a snapshot. It also serves the blocks on the damage record.
  *
  * An export with an OPENING is served only while the node has had the volume open since that opening: after a later
  * one, the client's page cache would be stale.
@@ -17,6 +18,7 @@ import type { VolumeId } from '../../base/index.ts';
 
 const PINNED = /^pinned\/([^/]+)\/([^/]+)$/;
 const GUEST = /^guest\/(id:\d+)\/([^/]+)(?:\/(\d+))?$/;
+const RESCUE = /^rescue\/(id:\d+)$/;
 
 export function pinnedExportName(id: VolumeId, clusterId: string): string {
   return `pinned/id:${id}/${clusterId}`;
@@ -24,6 +26,14 @@ export function pinnedExportName(id: VolumeId, clusterId: string): string {
 
 export function guestExportName(id: VolumeId, clusterId: string, opening: number | null = null): string {
   return `guest/id:${id}/${clusterId}${opening === null ? '' : `/${opening}`}`;
+}
+
+export function rescueExportName(snapshotId: VolumeId | string): string {
+  return `rescue/id:${snapshotId}`;
+}
+
+export function isRescueExport(exportName: string): boolean {
+  return RESCUE.test(exportName);
 }
 
 export function isHostDevice(exportName: string): boolean {
@@ -60,6 +70,7 @@ function partsOf(exportName: string): Record<'volume' | 'cluster' | 'opening', s
     const [, volume, opening, cluster] = exportName.split('/');
     return { volume, cluster, opening };
   }
-  const [, volume, cluster, opening] = GUEST.exec(exportName) ?? PINNED.exec(exportName) ?? [];
+  const [, volume, cluster, opening] =
+    GUEST.exec(exportName) ?? PINNED.exec(exportName) ?? RESCUE.exec(exportName) ?? [];
   return { volume, cluster, opening };
 }

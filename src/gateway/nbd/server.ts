@@ -18,6 +18,7 @@ import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { NbdBufferPool } from './buffers.ts';
 import { ClientExports, type ExportRegistry, TCP_PEER } from './client-exports.ts';
 import { type AttachedClient, Connection, type DeviceWait, type MovingClient, type TakeClient } from './connection.ts';
+import { isRescueExport } from './export-names.ts';
 import { TlsGate } from './tls-gate.ts';
 import type { TransmissionLimits } from './transmission.ts';
 import { UnresponsiveClients } from './unresponsive-clients.ts';
@@ -208,6 +209,7 @@ export class NbdServer {
    */
   take(client: MovingClient, handle: SocketHandle): void {
     const device = this.options.directory.reattach(client.attachment);
+    if (isRescueExport(client.exportName)) device.beginRescue?.();
     const number = client.address.startsWith(`${this.options.name}/`) ? Number(client.address.split('/').at(-1)) : 0;
     this.nextConnection = Math.max(this.nextConnection, number + 1);
     this.connect(client.address, handle, number > 0).resumeClient(client, handle, device);

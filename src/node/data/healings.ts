@@ -1,10 +1,12 @@
-/** Keeps the caches of a data process free of the previous content of healed blocks (ADR 37). */
+/** Keeps a data process from serving damaged blocks, and its caches free of their content after a healing (ADR 37). */
 import type { NodeStore, ObjectName } from '../../blocker/index.ts';
 import type { ReadAheadBudget } from '../../volume/index.ts';
+import { DamagedObjects } from './damaged-objects.ts';
 
 type Store = Pick<NodeStore, 'evict' | 'evictAll' | 'diskCache'>;
 
 export class Healings {
+  readonly damaged = new DamagedObjects();
   private readonly store: Store;
   private readonly readAhead: Pick<ReadAheadBudget, 'dropAll'>;
   private readonly clusterId: string;
@@ -14,6 +16,17 @@ export class Healings {
     this.store = store;
     this.readAhead = readAhead;
     this.clusterId = clusterId;
+  }
+
+  /** Prefetched data is dropped, because it may be that of the block. */
+  setDamaged(block: ObjectName, isDamaged: boolean): void {
+    this.damaged.set(block, isDamaged);
+    if (isDamaged) this.readAhead.dropAll();
+  }
+
+  replaceDamaged(blocks: readonly ObjectName[]): void {
+    this.damaged.replace(blocks);
+    if (blocks.length > 0) this.readAhead.dropAll();
   }
 
   /** Without a name, any block object may have been healed. */

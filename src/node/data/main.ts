@@ -266,6 +266,7 @@ function serveNbd(
 async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   const { notices, servers, kept, routes } = data();
   data().healings.setStamp(table.cacheStamp);
+  data().healings.replaceDamaged(table.damagedBlocks ?? []);
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();

@@ -85,6 +85,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const mergeRate = config.volume.mergeBytesPerSecond;
   const { readAheadBytes = store.kind === 'rados' ? RADOS_READ_AHEAD_BYTES : 0 } = config.volume;
   const readAheadBudget = new ReadAheadBudget(clock, readAheadBytes);
+  const healings = new Healings(store, readAheadBudget, config.clusterId);
   let garbageEvents = 0;
   const context: VolumeContext = {
     ...shared,
@@ -93,6 +94,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     blockStore: store,
     pageCache: new PageCache(),
     blockBudget: new BlockBudget(),
+    damage: healings.damaged,
     ...(readAheadBytes > 0 && { readAheadBudget }),
     fencePacer: new FencePacer(clock),
     lease: () => lease.current,
@@ -137,7 +139,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
       propose: (command) => request('propose', command),
     }),
     readAheadBudget,
-    healings: new Healings(store, readAheadBudget, config.clusterId),
+    healings,
     diskCache: new DiskCacheWatch(() => store.diskCache?.status(), clock),
     index,
     routes,
@@ -196,11 +198,13 @@ export function serviceMethods(
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {
       data().healings.skipTo(table.cacheStamp);
+      data().healings.replaceDamaged(table.damagedBlocks ?? []);
       data().notices.table(table);
     },
     registry: (notice) => data().notices.registry(notice),
     damageChanged: ({ entry, isDropped }) => {
       if (entry.isHealed) data().healings.evict(entry);
+      data().healings.setDamaged(entry, !entry.isHealed && !isDropped);
       data().notices.damageChanged(entry, isDropped);
     },
     cacheStamp: ({ stamp }) => data().healings.setStamp(stamp),

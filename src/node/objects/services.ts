@@ -58,7 +58,7 @@ export async function startGateway(
   const { blockStore, files, send, damage, clock, log, filesFd, ...listener } = environment;
   const { users, credentialService } = userCalls(send);
   const pageCache = new PageCache();
-  const virtual = new SnapshotObjects({ blockStore, pageCache, call: send });
+  const virtual = new SnapshotObjects({ blockStore, pageCache, knownDamage: damage.known, call: send });
   const scheduler = new AccountScheduler(clock);
   const ask = scheduler.schedule(files);
   const index = objectCalls(ask);

@@ -1,4 +1,4 @@
-/** One process's copy of the registry's damage record. It may lag, so it only selects the blocks to verify. */
+/** One process's copy of the registry's damage record. It may lag, so it cannot prove that a block is intact. */
 import type { ObjectName } from '../../blocker/index.ts';
 import {
   type Command,
@@ -8,11 +8,14 @@ import {
   damageKey,
   MAX_DAMAGE_ENTRIES,
 } from '../../registry/index.ts';
+import type { KnownDamage } from '../../volume/index.ts';
 import type { Samples } from './samples.ts';
 
 export type DamageCommand = Extract<Command, { type: 'recordDamage' | 'keepDamage' | 'recordHealing' }>;
 
 export class DamageRecord {
+  /** The record as reads of snapshots consult it. */
+  readonly known: KnownDamage = { has: (block) => this.isDamaged(block) };
   private readonly propose: (command: DamageCommand) => Promise<unknown>;
   /** False until the first `replace`. Nothing is proposed then. */
   private isLoaded = false;

@@ -2,7 +2,7 @@
 import { ArchipelagoError, assert, type ChunkRead, readAhead, type SpareReads } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
 import type { PageCache } from '../../mapper/index.ts';
-import { readSnapshot } from '../../volume/index.ts';
+import { type KnownDamage, readSnapshot } from '../../volume/index.ts';
 import type { PieceCalls } from '../calls.ts';
 import { findMismatch } from '../core/hashes.ts';
 import { CHECKSUM_BYTES, hasPieces, type NewPiece, type Piece } from '../core/pieces.ts';
@@ -35,6 +35,8 @@ export interface ContentReaderOptions {
   readonly index: Pick<PieceCalls, 'pieces'>;
   /** Without them, a download has one read in flight. */
   readonly spareReads?: SpareReads;
+  /** For copies of snapshots, which have no checksums. */
+  readonly knownDamage?: KnownDamage;
 }
 
 /** A piece at its offset in the content. A block of version 0.3.0 has no checksums. */

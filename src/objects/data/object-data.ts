@@ -83,7 +83,9 @@ export class ObjectData {
     this.isEncrypted = options.blockStore.cipher !== undefined;
     this.healer = new Healer(options);
     const spareReads = new SpareReads(options.clock, options.blockStore.kind === 'rados' ? SPARE_READS : 0);
-    this.reader = new ContentReader({ ...options, spareReads }, (piece) => void this.healer.suspect(piece));
+    const { healer } = this;
+    const knownDamage = healer.record.known;
+    this.reader = new ContentReader({ ...options, spareReads, knownDamage }, (piece) => void healer.suspect(piece));
     this.hashmaps = new Hashmaps(options, this);
     this.writer = new PieceWriter(options, this.reader, this.healer);
     this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);

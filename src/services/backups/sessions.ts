@@ -18,6 +18,7 @@ import {
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { rescueExportName } from '../../gateway/nbd/export-names.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { isBackupSnapshot, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { identifyAccounts } from '../accounts/identities.ts';
@@ -163,7 +164,8 @@ class BackupSessions {
     const volume = registry.byId(volumeId) ?? snapshot;
     const subject = isPart ? snapshot : volume;
     const group = snapshot.labels[GROUP_LABEL];
-    const uriOf = (record: VolumeRecord) => unixNbdUri(config.nbd.socket, `id:${record.id}`);
+    // A damaged block must not stop the backup of the rest. The manifest records it, and restores refuse it.
+    const uriOf = (record: VolumeRecord) => unixNbdUri(config.nbd.socket, rescueExportName(record.id));
     const describeBase = ({ record, ...base }: Base) => ({ ...base, snapshot: identityOf(record), uri: uriOf(record) });
     return {
       id,

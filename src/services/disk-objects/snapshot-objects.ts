@@ -9,7 +9,7 @@ import type { PageCache } from '../../mapper/index.ts';
 import type { Identity, StoredObject, VirtualContainers } from '../../objects/index.ts';
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
 import type { Caller } from '../../rpc/index.ts';
-import { readSnapshot } from '../../volume/index.ts';
+import { type KnownDamage, readSnapshot } from '../../volume/index.ts';
 import { SNAPSHOTS_BUCKET } from '../accounts/snapshots.ts';
 
 const CONTENT_TYPE = 'application/octet-stream';
@@ -17,6 +17,7 @@ const CONTENT_TYPE = 'application/octet-stream';
 export interface SnapshotObjectsOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
+  readonly knownDamage?: KnownDamage;
   /** Calls the control process. */
   readonly call: Caller<GatewayControlMethods>;
 }

@@ -26,7 +26,7 @@ export async function damageWarnings(
     const more = uses.length > 1 ? `, and in ${uses.length - 1} more` : '';
     const where = `in the block at byte ${uses[0].block * blockSizeBytes}${more}`;
     const remedy = `repair the source before you use the clone; ${SCRUB_HINT}`;
-    return [`${source} is damaged, so '${name}' may read wrong data ${where}; ${remedy}`];
+    return [`${source} is damaged, so reads of '${name}' fail ${where}; ${remedy}`];
   } catch (error) {
     if (!(error instanceof ArchipelagoError)) throw error;
     return unchecked(error.message);

@@ -14,6 +14,7 @@ import { Block } from './block.ts';
 import type { BlockBudget } from './block-budget.ts';
 import { ClosedObjects } from './closed-objects.ts';
 import type { BlockFencer } from './fencing.ts';
+import type { KnownDamage } from './known-damage.ts';
 import type { Responses } from './responses.ts';
 
 /** The source of generation 0. */
@@ -36,6 +37,7 @@ export interface BlockTableOwner {
   readonly pages: PagedTree;
   readonly owned: { readonly map: OpenMap; readonly lease: ServingLease } | null;
   readonly fencer: BlockFencer | null;
+  readonly damage: KnownDamage;
   runQueue(block: Block): void;
   coversBlock(block: Block, io: VolumeIo): boolean;
   /** Executes a change that covers the locked block, without its objects. Resolves to the result. */
@@ -70,7 +72,7 @@ export class BlockTable {
   /** Adds a block. `generation` is its map entry, or `MISSING` if its page must be loaded first. */
   remember(index: number, generation: number): Block {
     if (this.budget.isExhaustedFor(this.blocks.size) && --this.graceBlocks < 0) this.forgetUnused();
-    const block = new Block(index);
+    const block = new Block(index, this.volume.damage);
     this.blocks.set(index, block);
     this.budget.record(block.weight);
     if (generation === MISSING) {

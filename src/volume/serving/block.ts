@@ -9,6 +9,7 @@ import { IO_READ, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import type { WriteStream } from './copy-ahead.ts';
 import type { GrowingObject } from './growing-object.ts';
+import { type KnownDamage, NO_KNOWN_DAMAGE } from './known-damage.ts';
 import type { BlockMerge } from './merge.ts';
 import type { SubBlockSet } from './zeroed-sub-blocks.ts';
 
@@ -23,6 +24,7 @@ export interface BlockTask {
 
 export class Block {
   readonly index: number;
+  readonly damage: KnownDamage;
   /** The entry, if it has several sources. */
   partial: BlockEntry | null = null;
   /** A handle for each source of the entry. */
@@ -52,8 +54,9 @@ export class Block {
   /** I/O that waits for earlier I/O. */
   readonly queue = new IoQueue();
 
-  constructor(index: number) {
+  constructor(index: number, damage = NO_KNOWN_DAMAGE) {
     this.index = index;
+    this.damage = damage;
   }
 
   /** The map entry, which must not be absent. */

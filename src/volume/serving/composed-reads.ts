@@ -5,6 +5,7 @@
 import { BufferPool, EMPTY, settleAll } from '../../base/index.ts';
 import { type BlockObject, mayBeBadSector, type ObjectRange, storeCall } from '../../blocker/index.ts';
 import { type BlockEntry, type Extent, extentsOf } from '../../mapper/index.ts';
+import { type KnownDamage, knownDamageError, rescueRange } from './known-damage.ts';
 
 /** Shared by all volumes. A new buffer for each request would cause frequent full garbage collections. */
 export const copyBuffers = new BufferPool();
@@ -12,6 +13,7 @@ export const copyBuffers = new BufferPool();
 export interface ComposedBlock {
   readonly entry: BlockEntry;
   readonly sources: readonly BlockObject[];
+  readonly damage?: KnownDamage;
 }
 
 /** A range of the block in bytes, and the position of the source to read it from. */
@@ -107,10 +109,15 @@ export async function readExtents(
 }
 
 /** The ranges of each source must ascend. */
-function readSources({ sources }: ComposedBlock, all: readonly SourceRange[], isScan: boolean): Promise<void> {
+function readSources({ sources, damage }: ComposedBlock, all: readonly SourceRange[], isScan: boolean): Promise<void> {
   const reads: Promise<void>[] = [];
   for (const [source, ranges] of Map.groupBy(all, (range) => range.source)) {
     const object = sources[source]!;
+    if (damage?.has(object)) {
+      if (damage.isRescue) reads.push(...ranges.map((range) => rescueRange(object, range)));
+      else reads.push(Promise.reject(knownDamageError(object)));
+      continue;
+    }
     const { offset, bytes } = ranges[0]!;
     reads.push(
       storeCall(

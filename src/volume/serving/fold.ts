@@ -1,11 +1,12 @@
 /** Reads the sources that a first write folds into its new object. The caller has exclusive access to the block. */
-import { ArchipelagoError, settleAll } from '../../base/index.ts';
+import { type ArchipelagoError, settleAll } from '../../base/index.ts';
 import type { ObjectRange } from '../../blocker/index.ts';
 import { countUnits, extentsOf, type UnitRange } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { readExtents } from './composed-reads.ts';
 import type { CopyRules } from './copy-rules.ts';
 import { MAX_FOLDED_UNITS, selectFold } from './fold-policy.ts';
+import { isUnreadable, knownDamageError } from './known-damage.ts';
 import { withoutZeros } from './own-object.ts';
 
 export interface Fold {
@@ -16,11 +17,13 @@ export interface Fold {
 
 export const NO_FOLD: Fold = { units: [], data: [] };
 
-/** Leaves out the `written` units. Other sources replace those that are missing or unreadable. */
+/** Leaves out the `written` units. Other sources replace those that are missing, damaged or unreadable. */
 export async function readFold(rules: CopyRules, block: Block, written: UnitRange): Promise<Fold> {
   const { entry } = block;
   const remaining = [...extentsOf(entry, 0, written.first), ...extentsOf(entry, written.end)];
   const errors = new Map<number, ArchipelagoError>();
+  for (const [source, name] of entry.sources.entries())
+    if (block.damage.has(name)) errors.set(source, knownDamageError(name));
   for (;;) {
     const sources = selectSources(rules, block, written, (source) => !errors.has(source));
     if (sources === null) throw errors.values().next().value;
@@ -41,10 +44,6 @@ export async function readFold(rules: CopyRules, block: Block, written: UnitRang
   }
 }
 
-function isUnreadable(error: unknown): error is ArchipelagoError {
-  return error instanceof ArchipelagoError && ['not-found', 'corrupt', 'io-error'].includes(error.code);
-}
-
 function selectSources(
   rules: CopyRules,
   { entry, index }: Block,
@@ -56,7 +55,7 @@ function selectSources(
   const hasSmallSound = units.some((count, source) => count <= MAX_FOLDED_UNITS && isSound(source));
   const sound = selectFold(entry, written, (source) => hasSmallSound && isSound(source));
   if (sound !== null) return sound;
-  // A failed hash puts all sources but the oldest on the record. Avoiding them would copy most of the block after each
+  // The scrub still tracks these sources after their healing. Avoiding them would copy most of the block after each
   // snapshot. The other sources stay in the entry, so the scrub keeps naming the volume.
   const smallest = selectFold(entry, written, isReadable)?.[0];
   if (smallest === undefined) return null;

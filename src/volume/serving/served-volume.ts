@@ -24,6 +24,7 @@ import { type CopyOptions, CopyRules } from './copy-rules.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
 import { BlockFencer, type FenceOptions } from './fencing.ts';
 import { HotSet } from './hot-set.ts';
+import { type KnownDamage, NO_KNOWN_DAMAGE } from './known-damage.ts';
 import { type MergePolicy, Merger } from './merge.ts';
 import type { BlockChange } from './own-object.ts';
 import { replaceBlock } from './replacement.ts';
@@ -41,6 +42,7 @@ export interface ServedVolumeOptions extends CopyOptions {
   /** Null for a snapshot, which is immutable and needs no lease. */
   readonly owned: { readonly map: OpenMap; readonly epoch: Epoch; readonly lease: ServingLease } | null;
   readonly sizeBytes: number;
+  readonly damage?: KnownDamage | undefined;
   /** Null disables the merging of partial blocks. */
   readonly mergePolicy?: MergePolicy | null;
   /** Needed for background fencing, cooling and waiting for free space. Without it, no I/O waits for free space. */
@@ -61,6 +63,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   sizeBytes: number;
   private readonly subBlockBytes: number;
   readonly rules: CopyRules;
+  readonly damage: KnownDamage;
   private readonly blocks: BlockTable;
   private readonly copyAhead: CopyAhead;
   readonly merger: Merger | null;
@@ -85,6 +88,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   constructor(options: ServedVolumeOptions) {
     this.pages = options.pages;
     this.owned = options.owned;
+    this.damage = options.damage ?? NO_KNOWN_DAMAGE;
     this.meter = options.meter ?? null;
     this.responses = new Responses(this.owned, this.meter, this.start.bind(this));
     this.backlog = new ZeroBacklog(this, this.responses);
@@ -274,7 +278,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     const task = this.takeTask(block, io, start, io.kind !== IO_READ);
     if (io.kind === IO_READ) {
       const source = block.sourceOf(start, io.length, this.rules.unitBytes);
-      if (source === null) this.readPartial(block, io, start, task);
+      if (source === null || this.damage.has(source)) this.readPartial(block, io, start, task);
       else if (source.read(start, io.data, task)) this.endTask(task, null);
       return;
     }

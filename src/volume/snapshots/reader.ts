@@ -4,19 +4,28 @@ import type { BlockStore } from '../../blocker/index.ts';
 import { type PageCache, PagedTree } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { VolumeIo } from '../device.ts';
+import type { KnownDamage } from '../serving/known-damage.ts';
 import { ServedVolume } from '../serving/served-volume.ts';
 
 const PIECE_BYTES = 1 << 20;
 
+interface SnapshotSource {
+  readonly blockStore: BlockStore;
+  readonly pageCache: PageCache;
+  readonly spareReads?: SpareReads;
+  /** A verification omits it, because it must read damaged blocks too. */
+  readonly knownDamage?: KnownDamage;
+}
+
 /** Yields the bytes from `start` (inclusive) to `end` (exclusive). */
 export async function* readSnapshot(
   { root, sizeBytes, blockSizeBytes }: Pick<VolumeRecord, 'root' | 'sizeBytes' | 'blockSizeBytes'>,
-  { blockStore, pageCache, spareReads }: { blockStore: BlockStore; pageCache: PageCache; spareReads?: SpareReads },
+  { blockStore, pageCache, spareReads, knownDamage: damage }: SnapshotSource,
   start: number,
   end: number,
 ): AsyncGenerator<Uint8Array> {
   const pages = new PagedTree(blockStore, root, pageCache);
-  const served = new ServedVolume({ blockStore, pages, owned: null, sizeBytes, blockSizeBytes });
+  const served = new ServedVolume({ blockStore, pages, owned: null, sizeBytes, blockSizeBytes, damage });
   const plan = (offset: number) => {
     const length = Math.min(PIECE_BYTES - (offset % PIECE_BYTES), end - offset);
     return { length, read: () => Piece.read(served, offset, length) };

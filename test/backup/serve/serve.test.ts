@@ -118,12 +118,13 @@ it('does not wait for the listing of a bucket, and needs no lookups after it', a
 });
 
 it('holds a lease, and warns of known damage and of a lease that it cannot write or renew', async () => {
-  const [target, image] = [new MemoryFiles().connect(), imageOf(1)];
-  const id = await backUp(target, image, { header: { ...sourceOf(image).header, sourceDamage: 'block 0' } });
+  const [target, image] = [new MemoryFiles().connect(), imageOf(1, 2)];
+  const header = { ...sourceOf(image).header, blockSize: CHUNK, sourceDamage: 'block 1', damagedBlocks: [1] };
+  const id = await backUp(target, image, { header });
   const [clock, onWarning] = [new ManualClock(), vi.fn()];
   const context = { ...contextOf(target), clock, onWarning };
   await withBackupDisk('latest:disk', context, async () => {
-    expect(onWarning).toHaveBeenCalledWith(expect.stringContaining('block 0'));
+    expect(onWarning).toHaveBeenCalledWith(expect.stringContaining('block 1'));
     await expect(removeBackups([id], contextOf(target))).rejects.toMatchObject({ code: 'in-use' });
     vi.spyOn(target, 'write').mockRejectedValue(OUTAGE);
     clock.advance(60_000);

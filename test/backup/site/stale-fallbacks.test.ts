@@ -25,8 +25,9 @@ it('falls back from damaged data by one night, and leaves more to the operator',
   for (const restore of [site.latest, site.latestGroup, () => plan(site)])
     await expect(restore()).rejects.toThrow(/'v1'.*2026-01-31.*2026-02-02.*has damaged data/);
   expect(await site.latest({ acceptLoss: true })).toEqual([49]);
-  for (const options of [{ run: idOf(1) }, { run: idOf(49) }, { acceptLoss: true }])
+  for (const options of [{ run: idOf(1) }, { run: idOf(49), acceptLoss: true }, { acceptLoss: true }])
     expect(await plan(site, options)).toMatchObject({ ok: true });
+  expect(await plan(site, { run: idOf(49) }), 'damaged data needs --i-accept-loss').toMatchObject({ ok: false });
   expect(await plan(site, {}, [1, 2])).toMatchObject({ ok: true });
 });
 

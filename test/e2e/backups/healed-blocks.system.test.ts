@@ -1,6 +1,6 @@
 /** A block of an image is damaged and healed. Everything that copies a clone of the image must notice both. */
 import { randomBytes } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { requestObject, serveObjects } from '../../../chaos/process/file-service.ts';
@@ -52,8 +52,17 @@ requireTools(['nbdinfo'])('a damaged block', () => {
     const damaged = await createSiteBackup({}, context);
     expect(JSON.stringify(damaged)).toContain(`"path":"/demo/box/late","problem":"${sourceDamage}`);
     expect(await newManifests(), 'the snapshot keeps its part').toMatchObject([{ sourceDamage }]);
-    const exported = await cluster.json('volume', 'export', 'vm', join(temporaryDirectory(), 'vm.raw'));
+    const image = join(temporaryDirectory(), 'vm.raw');
+    const refusal = { code: 'corrupt', message: expect.stringContaining(sourceDamage) };
+    expect([(await cluster.cli(['volume', 'export', 'vm', image])).error, existsSync(image)]).toMatchObject([
+      refusal,
+      false,
+    ]);
+    const exported = await cluster.json('volume', 'export', 'vm', image, '--i-accept-loss');
     expect(exported).toMatchObject({ warnings: [expect.stringContaining(sourceDamage)] });
+    expect(
+      readFileSync(image).equals(Buffer.concat([body.subarray(0, 4 * MIB), flipBit(body.subarray(4 * MIB))])),
+    ).toBe(true);
     expect(await changesSince('before')).toEqual([]);
 
     await request('PUT', 'image', { body });

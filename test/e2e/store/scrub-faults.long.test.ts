@@ -77,7 +77,9 @@ async function attachClone(cluster: Cluster, name: string, node: string) {
   await cluster.json('volume', 'clone', 'object:/demo/box/image', name);
   const client = await NbdClient.connect(cluster.uri(name, node));
   atTestEnd(() => client.close());
-  const has = async (content: Buffer) => content.subarray(0, 16_384).equals(await client.read(0, 16_384));
+  // The read fails while the block is on the damage record.
+  const read = () => client.read(0, 16_384).catch(() => Buffer.alloc(0));
+  const has = async (content: Buffer) => content.subarray(0, 16_384).equals(await read());
   return { client, has };
 }
 

@@ -46,7 +46,19 @@ requireTools(['qemu-io', 'curl'])('a scrub', () => {
     expect(metrics).toMatch(/^archipelago_damaged_blocks 2$/m);
     expect(metrics).toMatch(/^archipelago_object_checksum_mismatches_total 1$/m);
 
+    const refusesReads = async (...names: string[]) => {
+      for (const name of names)
+        await expect(qemuIo(cluster.uri(name, 'n1'), 'read 0 4k'), name).rejects.toThrow(/Input\/output error/);
+    };
+    await refusesReads('vm', 'disk');
+    await cluster.down();
+    await cluster.up();
+    await refusesReads('vm');
+    await qemuIo(cluster.uri('disk', 'n1'), 'write -P 0x33 8k 4k', 'read -P 0x33 8k 4k', 'read -P 0 4M 4k');
+
+    await expect.poll(() => request('HEAD', 'image'), { timeout: 60_000 }).toMatchObject({ status: 200 });
     expect(await request('PUT', 'image', content)).toMatchObject({ status: 201 });
+    await qemuIo(cluster.uri('vm', 'n1'), 'read 0 4k');
     const warnings = [expect.stringMatching(/^monday is damaged.* at byte 0;/)];
     expect(await cluster.json('volume', 'clone', 'monday', 'late')).toMatchObject({ warnings });
     expect(await request('PUT', 'disk', written)).toMatchObject({ status: 201 });

@@ -16,6 +16,8 @@ export class SharedVolume {
   readonly store = openMemoryStore();
   /** The generations on the damage record. */
   readonly damaged = new Set<number>();
+  /** The generations that are on it and not healed. */
+  readonly unhealed = new Set<number>();
   /** The next call of each of these methods fails. */
   readonly faults = new Map<string, ArchipelagoError>();
   /** Every read of this byte fails. */
@@ -56,6 +58,7 @@ export class SharedVolume {
       blockSizeBytes: this.blockSizeBytes,
       sizeBytes: this.content.length,
       isOnDamageRecord: ({ generation }) => this.damaged.has(generation),
+      damage: { has: ({ generation }) => this.unhealed.has(generation) },
       fencing: { clock: new ManualClock(), log: Object.create(silentLog, { warn: { value: this.warn } }) as Log },
     });
   }

@@ -9,6 +9,7 @@ import { SOCKET_CLIENT } from '../../../../src/api/roles.ts';
 import type { ObjectContext } from '../../../../src/backup/objects/transfer.ts';
 import { openTarget } from '../../../../src/backup/target/target.ts';
 import { ArchipelagoError, EMPTY, Prng, pause, type VolumeId } from '../../../../src/base/index.ts';
+import { volumeOf } from '../../../../src/gateway/nbd/export-names.ts';
 import { parseNbdUri } from '../../../../src/nbd/uri.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind } from '../../../../src/volume/index.ts';
 import { Host } from '../../host.ts';
@@ -183,7 +184,7 @@ export class BackupProcess {
   private attach(uri: string) {
     return this.call('attach', async () => {
       const { devices, services } = this.node.data;
-      const device = await devices.afterBarrier(() => services.volumes.attach(parseNbdUri(uri).exportName));
+      const device = await devices.afterBarrier(() => services.volumes.attach(volumeOf(parseNbdUri(uri).exportName)));
       const close = async () => {
         if (this.closers.delete(close) && !this.nodeLost.signal.aborted) await Promise.allSettled([device.close()]);
       };

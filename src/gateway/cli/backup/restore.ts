@@ -39,7 +39,8 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     new Option('--with-access', 'also restore grants, and the users, keys and links of an account'),
     new Option(
       '--i-accept-loss',
-      'restore damaged and missing chunks as zeros and list them; salvage a damaged manifest; skip unreadable runs',
+      'restore damaged and missing chunks as zeros and list them; restore a backup of damaged data; ' +
+        'salvage a damaged manifest; skip unreadable runs',
     ),
     forceNameOption(),
     asOfOption(),

@@ -20,6 +20,7 @@ const REMEMBERED_ERRORS = 1024;
 
 interface ServeOptions extends FromOptions {
   listen: string;
+  iAcceptLoss?: boolean;
 }
 
 export const serveCommand = (): LeafCommand<ServeOptions> => ({
@@ -31,6 +32,7 @@ export const serveCommand = (): LeafCommand<ServeOptions> => ({
   options: [
     ...targetOptions('--from'),
     new Option('--listen <socket>', 'the Unix socket to create, with mode 0600').makeOptionMandatory(),
+    new Option('--i-accept-loss', 'also serve the blocks that were damaged when the backup was taken'),
     asOfOption(),
     bandwidthOption(),
   ],
@@ -47,7 +49,8 @@ export const serveCommand = (): LeafCommand<ServeOptions> => ({
     const { fetchedChunks, totalChunks } = await interruptible('the export', (signal) =>
       withTarget(options.from, { ...accessOf(options), ...progress.transport, clock, signal }, (target) => {
         const context = { ...progress.context, target, clock, signal, onWarning: (text: string) => warn([text]) };
-        return withBackupDisk(call.args[0]!, context, (disk) => serveUntilAborted(disk, call, signal));
+        const serve = (disk: BackupDisk) => serveUntilAborted(disk, call, signal);
+        return withBackupDisk(call.args[0]!, context, serve, options.iAcceptLoss);
       }),
     );
     if (!call.asJson)

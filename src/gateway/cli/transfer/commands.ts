@@ -101,7 +101,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
 }
 
 function addExportCommand(volume: Command, session: CliSession): void {
-  addLeaf<{ format?: 'raw' | 'qcow2'; inPlace?: true; progress?: 'json' }>(volume, session, {
+  addLeaf<{ format?: 'raw' | 'qcow2'; inPlace?: true; iAcceptLoss?: true; progress?: 'json' }>(volume, session, {
     usage: 'export <volume> <destination>',
     hostOnly: true,
     summary: 'Export a volume or snapshot to a disk image',
@@ -118,6 +118,7 @@ function addExportCommand(volume: Command, session: CliSession): void {
         'overwrite an existing file directly, without needing space for a second copy; ' +
           'a failure leaves a partial image',
       ),
+      new Option('--i-accept-loss', 'rescue a volume with known damage: copy damaged blocks as the store has them'),
       progressOption(),
     ],
     examples: [
@@ -134,6 +135,7 @@ function addExportCommand(volume: Command, session: CliSession): void {
         destination: args[1]!,
         format: options.format ?? 'raw',
         inPlace: options.inPlace === true,
+        acceptLoss: options.iAcceptLoss === true,
       };
       const done = await exportVolume(request, {
         client: await client(),

@@ -12,11 +12,13 @@ import {
 } from '../../../api/client/snapshot-damage.ts';
 import { TransferJob, type TransferSession } from '../../../api/client/transfer-job.ts';
 import { onAbort } from '../../../api/jobs/job.ts';
-import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../../images/copy.ts';
 import { type DestinationOptions, type ImageDestination, openDestination } from '../../../images/destination.ts';
 import { nbdSource } from '../../../images/endpoints.ts';
 import { NbdClient } from '../../../nbd/client.ts';
+import { parseNbdUri, unixNbdUri } from '../../../nbd/uri.ts';
+import { rescueExportName } from '../../nbd/export-names.ts';
 import { interruptible, progressOf } from '../progress.ts';
 import type { TransferContext } from './import.ts';
 
@@ -26,6 +28,8 @@ const RETRY_MS = 50;
 
 export interface ExportRequest extends Pick<DestinationOptions, 'destination' | 'format' | 'inPlace'> {
   name: string;
+  /** Exports known damage as the store has it. */
+  acceptLoss: boolean;
 }
 
 export type ExportResult = VolumeView & { destination: string; warnings?: string[] };
@@ -46,8 +50,19 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
       const check = () =>
         readDamage(client, snapshot.id, signal).catch((error: unknown) => ArchipelagoError.from(error, 'the check'));
       const before = await check();
-      await copyOut(snapshot, volume.allocatedBytes, request, { ...context, job }, AbortSignal.any([signal, lost]));
-      const warning = describeDamage(volume.name, before, await check());
+      const refuseDamage = (after: DamageCheck) => {
+        const problem = problemOf(before, after);
+        if (problem !== null && !request.acceptLoss) throw damageError(volume.name, problem);
+      };
+      refuseDamage(before);
+      let after = before;
+      const confirm = async () => {
+        after = await check();
+        refuseDamage(after);
+      };
+      const copying = { ...context, job, confirm };
+      await copyOut(snapshot, volume.allocatedBytes, request, copying, AbortSignal.any([signal, lost]));
+      const warning = describeDamage(volume.name, before, after);
       return { ...volume, destination, size: snapshot.size, ...(warning !== null && { warnings: [warning] }) };
     } catch (error) {
       if (lost.aborted) throw withIncompleteImage(lost.reason, error);
@@ -64,10 +79,23 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
 
 type DamageCheck = SnapshotDamage | Error | null;
 
+const isChecked = (check: DamageCheck): check is SnapshotDamage => check !== null && !(check instanceof Error);
+
+/** Either check may have failed: the export of a snapshot outlasts a restart of the node. */
+function problemOf(before: DamageCheck, after: DamageCheck): string | null {
+  const [first, last = first] = [before, after].filter(isChecked);
+  return first === undefined ? null : damageOfCopy(first, last!).problem;
+}
+
+function damageError(name: string, problem: string): ArchipelagoError {
+  return new ArchipelagoError('corrupt', `'${name}' has damaged data: ${problem}`, {
+    hint: 'repair it (see `archipelago scrub status`), or export it with the damage by adding --i-accept-loss',
+  });
+}
+
 function describeDamage(name: string, before: DamageCheck, after: DamageCheck): string | null {
-  if (before === null || before instanceof Error) return uncheckedWarning(name, before?.message);
-  // The export of a snapshot outlasts a restart of the node.
-  const { problem } = after instanceof Error ? before : damageOfCopy(before, after ?? before);
+  const problem = problemOf(before, after);
+  if (problem === null && !isChecked(before)) return uncheckedWarning(name, before?.message);
   return problem && `the image of '${name}' was taken of damaged data: ${problem}; see \`archipelago scrub status\``;
 }
 
@@ -109,14 +137,15 @@ class IncompleteImage extends ArchipelagoError {
 async function copyOut(
   from: VolumeView,
   allocatedBytes: number | null,
-  { name, ...request }: ExportRequest,
-  { client, clock, progress: form, job }: TransferContext & { job: TransferJob },
+  { name, acceptLoss, ...request }: ExportRequest,
+  { client, clock, progress: form, job, confirm }: TransferContext & { job: TransferJob; confirm(): Promise<void> },
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
   await job.report(false);
   const dataBytes = Math.min(allocatedBytes ?? from.size, from.size);
-  const { uri } = await client.request('volumeUri', { name: from.name });
+  const { uri: plainUri } = await client.request('volumeUri', { name: from.name });
+  const uri = acceptLoss ? rescueUri(plainUri, from.id) : plainUri;
   const progress = progressOf(`Exporting ${name}`, clock, form);
   const onProgress = (copied: CopyProgress) => {
     progress.update(copied.doneBytes, copied.totalBytes);
@@ -132,6 +161,7 @@ async function copyOut(
       } finally {
         await sink.close();
       }
+      await confirm();
       await job.report(true);
       await sink.keep?.();
     } catch (error) {
@@ -141,6 +171,12 @@ async function copyOut(
     progress.stop();
     await source.close();
   }
+}
+
+function rescueUri(uri: string, snapshotId: string): string {
+  const target = parseNbdUri(uri);
+  assert('socket' in target, "a node's own URI names its socket");
+  return unixNbdUri(target.socket, rescueExportName(snapshotId));
 }
 
 /** Discards the partial image. If that is not possible, the returned error reports the incomplete destination. */

@@ -2,6 +2,7 @@
 import { runIdOf } from '../../../backup/history/timeline.ts';
 import { IndexReader } from '../../../backup/layers/index-reader.ts';
 import { contentDigestOf, openManifest, readStoredManifest, type StoredManifest } from '../../../backup/manifest.ts';
+import { refuseSourceDamage } from '../../../backup/source-damage.ts';
 import { noSuchBackup } from '../../../backup/target/errors.ts';
 import { openDifferences } from '../../../backup/volumes/differences.ts';
 import { type HiddenVolume, type KnownContent, withHiddenVolume } from '../../../backup/volumes/hidden-volume.ts';
@@ -108,6 +109,8 @@ async function withSnapshot(
   const { standby, copies, mustLast } = application;
   const { header, manifest, replica } = update;
   const { clock } = context;
+  // A promotion would serve the damage as data.
+  refuseSourceDamage(header);
   const inVolume = (start: Start, own: FollowerContext, fill: (hidden: HiddenVolume) => Promise<void>) =>
     withStagedVolume(update, start, withProgress(update, application, own), async (hidden) => {
       await fill(hidden);
