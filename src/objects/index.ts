@@ -65,7 +65,6 @@ export { type CallOrigin, LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from '.
 export type { AttributeChange, ObjectAttributes, Retention, Tag } from './core/attributes.ts';
 export { type Conditions, evaluateConditions, exactTime } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
-export { MerkleHash } from './core/hashes.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';
 export { EMPTY_VALUE, HEADER_LIMITS, mergeHeaders, swiftHeadersProblem } from './core/headers.ts';
 export type { Identity, ProjectGrant } from './core/identity.ts';

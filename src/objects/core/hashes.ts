@@ -62,10 +62,26 @@ export class MerkleHash {
   /** The root of a complete subtree of each height that waits for its right sibling. */
   private readonly waiting: (Buffer | null)[] = [];
 
-  add(sha256: string): void {
-    let node: Buffer = Buffer.from(sha256, 'hex');
-    let height = 0;
-    for (let left = this.waiting[0]; left; left = this.waiting[++height]) {
+  private leaves = 0;
+
+  /** Adds `count` equal leaves, with a number of hash operations that is logarithmic in `count`. */
+  add(sha256: string, count = 1): void {
+    const subtrees: Buffer[] = [Buffer.from(sha256, 'hex')];
+    for (const end = this.leaves + count; this.leaves < end; ) {
+      let height = 0;
+      while (this.leaves % 2 ** (height + 1) === 0 && this.leaves + 2 ** (height + 1) <= end) {
+        subtrees[height + 1] ??= parentOf(subtrees[height]!, subtrees[height]!);
+        height++;
+      }
+      this.addSubtree(subtrees[height]!, height);
+    }
+  }
+
+  private addSubtree(root: Buffer, rootHeight: number): void {
+    let [node, height] = [root, rootHeight];
+    this.leaves += 2 ** height;
+    while (this.waiting.length < height) this.waiting.push(null);
+    for (let left = this.waiting[height]; left; left = this.waiting[++height]) {
       node = parentOf(left, node);
       this.waiting[height] = null;
     }

@@ -8,10 +8,11 @@ import type { PageCache } from '../../mapper/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import { AccountOverload } from '../account-overload.ts';
 import type { HashmapCalls } from '../calls.ts';
+import { MerkleHash } from '../core/hashes.ts';
 import { type HashmapSubject, type SnapshotMap, snapshotMapOf } from '../core/hashmaps.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ByteRange } from '../core/manifests.ts';
-import { BLOCK_BYTES, hasPieces } from '../core/pieces.ts';
+import { BLOCK_BYTES, hasPieces, ZERO_HASH } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { AllocatedBlocks, hashBlocks, pageRanges, type RangeReader, zeroHashes } from './block-hashing.ts';
@@ -71,12 +72,32 @@ export class HashmapPages {
     this.options = options;
   }
 
-  /** Holes are not read, and a page of holes is not stored. `progress` receives the offset of each data block. */
-  async *ofSnapshot(
-    snapshot: SnapshotMap,
-    progress?: (offset: number) => void,
-    payer = OPERATOR,
-  ): AsyncGenerator<string> {
+  async *ofSnapshot(snapshot: SnapshotMap, payer: Payer): AsyncGenerator<string> {
+    for await (const { range, hashes } of this.pagesOf(snapshot, payer)) yield* hashes ?? zeroHashes(range);
+  }
+
+  /** Returns the Merkle hash of a snapshot. A page of holes costs almost nothing. */
+  async merkleHashOf(snapshot: SnapshotMap, progress: (offset: number) => void): Promise<string> {
+    const merkle = new MerkleHash();
+    let holes = 0;
+    for await (const { range, hashes } of this.pagesOf(snapshot, OPERATOR, progress)) {
+      if (hashes === null) holes += Math.ceil((range.end - range.start) / BLOCK_BYTES);
+      else {
+        merkle.add(ZERO_HASH, holes);
+        holes = 0;
+        for (const hash of hashes) merkle.add(hash);
+      }
+      progress(range.end);
+    }
+    merkle.add(ZERO_HASH, holes);
+    return merkle.digest();
+  }
+
+  /**
+   * Holes are not read. A page of holes is not stored, and has null for its hashes. `progress` receives the offset of
+   * each data block.
+   */
+  private async *pagesOf(snapshot: SnapshotMap, payer: Payer, progress?: (offset: number) => void) {
     const { root, sizeBytes, blockSizeBytes } = snapshot;
     const map = { root, sizeBytes, blockSizeBytes };
     const read: RangeReader = (start, end) => inTurns(readSnapshot(map, this.options, start, end), payer.takeTurn);
@@ -91,7 +112,7 @@ export class HashmapPages {
         }
         return hashes;
       };
-      yield* blocks.length === 0 ? zeroHashes(range) : await this.page(payer, map, range.page, compute);
+      yield { range, hashes: blocks.length === 0 ? null : await this.page(payer, map, range.page, compute) };
     }
   }
 
@@ -148,7 +169,7 @@ export class Hashmaps {
     const { record, large } = object;
     const key = { account, container, name };
     const map = object.snapshotMap ?? (record && snapshotMapOf(record));
-    if (map) yield* this.pages.ofSnapshot(map, undefined, payer);
+    if (map) yield* this.pages.ofSnapshot(map, payer);
     else if (record?.merkle !== undefined) for await (const { sha256 } of data.reader.pieces(record, '')) yield sha256!;
     else if (record !== undefined && (await this.isEven(record)))
       yield* splitHashes(

@@ -5,13 +5,11 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { type JobHost, jobServer } from '../../daemon/job/serve.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
-  BLOCK_BYTES,
   DamageRecord,
   HashmapPages,
   type HashmapPagesOptions,
   Healer,
   hashRestoredBlock,
-  MerkleHash,
   objectCalls,
   Scrub,
 } from '../../objects/index.ts';
@@ -51,14 +49,8 @@ export const serveScrub = jobServer(SCRUB_JOB, async ({ config, from, hasIndex, 
 export const serveHash = jobServer(HASH_JOB, async ({ config, map, usesIndex }, job) => {
   const { call, ...parts } = await open(config, job);
   const pages = new HashmapPages({ ...parts, index: usesIndex ? objectCalls(call) : NO_INDEX });
-  const merkle = new MerkleHash();
-  const report = (offset: number) => job.notifyProgress('hashed', { offset });
-  let count = 0;
-  for await (const hash of pages.ofSnapshot(map, report)) {
-    merkle.add(hash);
-    report(count++ * BLOCK_BYTES);
-  }
-  return { hash: merkle.digest(), isStored: usesIndex && pages.unstoredPages === 0 };
+  const hash = await pages.merkleHashOf(map, (offset) => job.notifyProgress('hashed', { offset }));
+  return { hash, isStored: usesIndex && pages.unstoredPages === 0 };
 });
 
 export const serveBlockHash = jobServer(BLOCK_HASH_JOB, async ({ config, ...restored }, job) => {

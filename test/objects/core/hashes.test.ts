@@ -23,6 +23,29 @@ it('the Merkle hash equals that of the whole padded tree', () => {
   }
 });
 
+it('a run of equal leaves has the Merkle hash of the single leaves, at any position', () => {
+  const other = sha256(Uint8Array.of(1)).toString('hex');
+  for (let before = 0; before <= 9; before++)
+    for (let count = 0; count <= 34; count++)
+      for (const after of [0, 1]) {
+        const [run, single] = [new MerkleHash(), new MerkleHash()];
+        for (const [hash, leaves] of [
+          [other, before],
+          [ZERO_HASH, count],
+          [other, after],
+        ] as const) {
+          run.add(hash, leaves);
+          for (let leaf = 0; leaf < leaves; leaf++) single.add(hash);
+        }
+        expect(run.digest(), `${before}, ${count}, ${after}`).toBe(single.digest());
+      }
+  // Leaf by leaf, the holes of 4 PiB would take hours.
+  const [whole, parts] = [new MerkleHash(), new MerkleHash()];
+  whole.add(ZERO_HASH, 2 ** 30);
+  for (const count of [3, 2 ** 30 - 3]) parts.add(ZERO_HASH, count);
+  expect(parts.digest()).toBe(whole.digest());
+});
+
 it('checksums locate a flipped bit in any unit, the short last one too', () => {
   const bytes = Buffer.alloc(2 * CHECKSUM_BYTES + 5, 7);
   const checksums = checksumsOf(bytes);
