@@ -8,6 +8,8 @@ import { ArchipelagoError } from './errors.ts';
 export const FEATURES = {
   /** A close can depend on a volume's revision and clients, which an active-active Cinder needs. */
   conditionalClose: 8,
+  /** A snapshot records the lengths of its block files in a local store, so that a truncated one is an error. */
+  recordedLengths: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -394,6 +394,15 @@ export interface RecordCipher {
   unseal(name: string, sealed: Uint8Array): Uint8Array;
 }
 
+/** Detects block objects that have lost their end. A read beyond that end fails with `io-error`. */
+export interface ObjectLengths {
+  /** Records the lengths of a generation's objects in the background. No owner may ever change them again. */
+  record(generation: Generation): void;
+  isTruncated(name: ObjectName): Promise<boolean>;
+  /** Examines all recorded objects. Each batch, which may be empty, stands for a bounded number of them. */
+  listTruncated(): AsyncIterable<readonly ObjectName[]>;
+}
+
 export interface BlockStore {
   readonly kind: StoreKind;
   /** Present if the store is encrypted. Changes of block objects must then have whole sectors. */
@@ -402,6 +411,8 @@ export interface BlockStore {
   readonly uploads?: UploadGate;
   /** Absent if the driver needs no reserve for metadata. */
   readonly indexReserve?: IndexReserve;
+  /** Only a directory store has it. */
+  readonly lengths?: ObjectLengths;
   /** Absent if no other process can open the store. */
   readonly meter?: SpaceMeter;
   /**

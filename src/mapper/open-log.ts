@@ -168,6 +168,10 @@ export abstract class OpenLog<Change extends ContentChange> {
     this.emptyHotSet();
   }
 
+  get liveGenerations(): readonly Generation[] {
+    return this.live.liveGenerations;
+  }
+
   /** Returns true if block objects of this generation may be written in place. */
   isLive(generation: Generation): boolean {
     return isLive(this.live, generation);

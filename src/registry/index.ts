@@ -21,6 +21,7 @@ export {
   healedSince,
   healingStamp,
   healingsOf,
+  isDamageCertain,
   isDamageTracked,
   MAX_DAMAGE_ENTRIES,
   MAX_DROP_ID,

@@ -56,6 +56,8 @@ export interface VolumeContext {
   readonly node: string;
   /** The liveness epoch of this process, which every acquisition includes. */
   readonly livenessEpoch: () => LivenessEpoch;
+  /** The cluster's feature level, which may lag. Without it, no feature above the floor is used. */
+  readonly level?: () => number;
   readonly registry: RegistryPort;
   readonly blockStore: BlockStore;
   /** Staggers takeovers, because all volumes of a failed node need one at the same time. */

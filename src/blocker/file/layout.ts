@@ -5,6 +5,7 @@
  *     keys/, spare-keys/, slot-macs/     the key slots of an encrypted store, see `key-slots.ts`
  *     blocks/<generation>/<index>        block objects
  *     blocks/<generation>/<index>.new    an immutable block object that is being restored, or written by version 0.3.0
+ *     lengths/<generation>               the lengths of a closed generation's objects, see `recorded-lengths.ts`
  *     pages/<generation>/<sequence>      map pages
  *     volumes/<id>/<epoch>/              the log of a volume, under its owner's epoch:
  *       header                           the header
@@ -35,6 +36,7 @@ import { hex8 } from '../errors.ts';
 
 export const SUPERBLOCK = 'superblock';
 export const BLOCKS = 'blocks';
+export const LENGTHS = 'lengths';
 export const PAGES = 'pages';
 export const VOLUMES = 'volumes';
 export const STATUS_RECORDS = 'notes';
@@ -58,6 +60,10 @@ export const TEMPORARY = '.tmp';
 
 export function objectPath(directory: string, generation: number, index: number): string {
   return `${directory}/${BLOCKS}/${hex16(generation)}/${hex8(index)}`;
+}
+
+export function lengthsPath(directory: string, generation: number): string {
+  return `${directory}/${LENGTHS}/${hex16(generation)}`;
 }
 
 /** A crash can leave this file behind. GC lists and removes it under the name of the final object. */

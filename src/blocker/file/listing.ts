@@ -116,7 +116,7 @@ export async function removeIfEmpty(files: FileSystem, path: string): Promise<vo
 }
 
 /** A directory that no longer exists yields no entries. */
-async function* entries(files: FileSystem, path: string): AsyncGenerator<Entry> {
+export async function* entries(files: FileSystem, path: string): AsyncGenerator<Entry> {
   try {
     for await (const entry of await files.promises.opendir(path, { bufferSize: LIST_BATCH })) yield entry;
   } catch (error) {

@@ -43,6 +43,7 @@ import { inlineLogTasks } from './log/tasks.ts';
 import { LogThread } from './log/thread.ts';
 import { defaultDescriptorLimit, syncfsReportsErrors } from './objects/descriptor-limits.ts';
 import { ImmutableObjects } from './objects/immutable-objects.ts';
+import { RecordedLengths } from './objects/recorded-lengths.ts';
 import { restoreBlock } from './objects/restore-block.ts';
 import { WholeBlocks } from './objects/whole-blocks.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
@@ -169,7 +170,7 @@ export async function openFileStore(
   await parts.fileSystemSyncs.countWarnings().catch((error: unknown) => {
     parts.log.warn({ error }, 'recording earlier write-back errors failed; the next sync of the file system retries');
   });
-  return new FileStore(thread, parts);
+  return new FileStore(thread, parts, new RecordedLengths(parts));
 }
 
 /**
@@ -225,6 +226,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   readonly uploads?: UploadGate;
   readonly indexReserve?: IndexReserve;
   readonly meter: SpaceMeter;
+  /** A simulated disk has none. */
+  readonly lengths?: RecordedLengths;
   private readonly parts: FileStoreParts;
   private readonly thread: LogThread | null;
   private readonly readers: ImmutableObjects;
@@ -239,10 +242,11 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   );
   private isClosing = false;
 
-  constructor(thread: LogThread | null, parts: FileStoreParts) {
+  constructor(thread: LogThread | null, parts: FileStoreParts, lengths?: RecordedLengths) {
+    if (lengths !== undefined) this.lengths = lengths;
     this.thread = thread;
     this.parts = parts;
-    this.readers = new ImmutableObjects(parts);
+    this.readers = new ImmutableObjects(parts, lengths);
     this.wholeBlocks = new WholeBlocks(parts);
     this.pageReads = new PageReads(parts);
     this.meter = fileSpaceMeter(parts);
@@ -315,7 +319,10 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   }
 
   async restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
-    await restoreBlock(this.parts.dataFiles, this.parts.directory, name, bytes);
+    // The caller may have left out trailing zeros, without which the file would count as truncated.
+    const length = this.lengths === undefined ? 0 : await this.lengths.lengthOf(name);
+    const padded = length > bytes.byteLength ? Buffer.concat([bytes], length) : bytes;
+    await restoreBlock(this.parts.dataFiles, this.parts.directory, name, padded);
     this.evict(name);
   }
 
@@ -359,6 +366,9 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   async remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
     const removed = await removeNames(this.parts.files, this.parts.directory, kind, names);
     if (kind === 'object') for (const name of names) this.readers.forget(name);
+    if (kind === 'object' && this.lengths !== undefined)
+      for (const generation of new Set(names.map((name) => name.generation)))
+        await this.lengths.removeIfUnused(generation);
     // Restore the reserve before another program takes the space.
     if (this.parts.reserve?.isTight) await this.parts.reserve.restore(removed.bytes);
     return removed;
@@ -445,6 +455,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     await Promise.allSettled(this.takingOver);
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
     await Promise.all(this.settling);
+    if (this.lengths !== undefined) await this.lengths.close();
     await this.thread?.end();
     await this.readers.close();
     this.parts.fileSystemSyncs.close();

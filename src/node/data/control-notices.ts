@@ -30,6 +30,7 @@ interface Receivers {
 
 export class ControlNotices {
   livenessEpoch = 0 as LivenessEpoch;
+  level = 0;
   private damageKeys = new Set<string>();
   private healings = new Map<string, Healing>();
   private readonly volumes: Volumes;
@@ -62,6 +63,7 @@ export class ControlNotices {
   table({ volumes, nodes, level, damageKeys, healings = [] }: RegistryTable): void {
     this.healings = new Map(healings.map((healing) => [damageKey(healing), healing]));
     this.damageKeys = new Set(damageKeys);
+    this.level = level;
     this.index.notify('table', { volumes, nodes, level });
     this.peers.replaceAll(nodes);
     for (const volume of volumes) this.disconnects.update(volume);
@@ -85,6 +87,7 @@ export class ControlNotices {
       this.checkClients();
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
     else if ('node' in notice) this.peers.update(notice.node);
+    else this.level = notice.level;
   }
 
   damageChanged(entry: DamageEntry, isDropped: boolean): void {

@@ -176,6 +176,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     request: channel.request,
     launchIndex: (env) => home.expectInPlace().then(() => launchIndex({ config, store, clock: systemClock, log }, env)),
     livenessEpoch: () => data().notices.livenessEpoch,
+    level: () => data().notices.level,
     isOnDamageRecord: (block) => data().notices.isOnDamageRecord(block),
     takeovers,
     bootId: journalBootId(config, bootId),

@@ -45,7 +45,7 @@ const RADOS_READ_AHEAD_BYTES = 64 << 20;
 export interface DataServicesOptions
   extends Pick<
     VolumeContext,
-    'livenessEpoch' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter' | 'isOnDamageRecord'
+    'livenessEpoch' | 'level' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter' | 'isOnDamageRecord'
   > {
   readonly config: NodeConfig;
   readonly store: NodeStore;

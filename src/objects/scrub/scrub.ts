@@ -11,6 +11,7 @@ import {
   type DamageEntry,
   type DamageReport,
   damageKey,
+  isDamageCertain,
   isHidden,
   MAX_DAMAGE_ENTRIES,
   type ScrubDamage,
@@ -70,7 +71,10 @@ export class Scrub {
     if (this.stage === 'objects') await this.verifyObjects();
     if (this.stage === 'snapshots') await this.verifySnapshots();
     healer.record.replace(await damageEntries());
-    if (this.progress.position.key === '') await this.healRecorded();
+    if (this.progress.position.key === '') {
+      await this.recordTruncated();
+      await this.healRecorded();
+    }
     await this.findUsers();
     return this.progress.findings;
   }
@@ -166,6 +170,16 @@ export class Scrub {
     return blocks.filter((block) => !recorded.has(damageKey(block)) && recorded.set(damageKey(block), true));
   }
 
+  /** Needs no hash, so it covers every snapshot, and the volumes that share its blocks. */
+  private async recordTruncated(): Promise<void> {
+    const { blockStore, healer } = this.options;
+    for await (const names of blockStore.lengths?.listTruncated() ?? []) {
+      const found = names.filter((name) => !healer.record.isDamaged(name));
+      await healer.record.add(found.map((name) => ({ ...name, sha256: null, failedDigest: null })));
+      await this.pace(0);
+    }
+  }
+
   /** A block on record is intact if an operator has restored it, or if its healing was interrupted. */
   private async healRecorded(): Promise<void> {
     const { healer } = this.options;
@@ -243,7 +257,8 @@ export class Scrub {
   private describeUse(block: ObjectName, offset: number): string {
     if (this.progress.damagedBlocks.some((each) => isSameBlock(each, block)))
       return `shares the block at byte ${offset} with a damaged object`;
-    const isCertain = this.options.healer.record.entryOf(block)?.sha256 !== null;
+    const entry = this.options.healer.record.entryOf(block);
+    const isCertain = entry === undefined || isDamageCertain(entry);
     return `the block at byte ${offset} is on record as ${isCertain ? '' : 'possibly '}damaged`;
   }
 

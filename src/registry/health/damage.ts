@@ -48,6 +48,10 @@ export const damageKey = ({ generation, index }: z.output<typeof name>): string 
 export const isDamageInUse = ({ isHealed, run }: DamageEntry, { last }: ScrubRecord): boolean =>
   !isHealed && run >= (last?.run ?? 0);
 
+/** A failed digest may cover other blocks too. A truncated block has none. */
+export const isDamageCertain = ({ sha256, failedDigest }: DamageReport): boolean =>
+  sha256 !== null || failedDigest === null;
+
 /** True while the scrub looks for the block's users: until it is healed, and afterwards for copies of its damage. */
 export const isDamageTracked = ({ isHealed, samples }: DamageEntry): boolean => !isHealed || samples !== undefined;
 

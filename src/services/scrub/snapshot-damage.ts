@@ -4,7 +4,13 @@ import type { SnapshotDamage } from '../../api/client/snapshot-damage.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import { isCopiedDamage, isTruncated, mayOmitCopiedDamage } from '../../objects/control-process.ts';
-import { healingStamp, MAX_DAMAGE_ENTRIES, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import {
+  healingStamp,
+  isDamageCertain,
+  MAX_DAMAGE_ENTRIES,
+  type Registry,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 
 type Records = Pick<Registry, 'damageEntries' | 'scrub' | 'byId'>;
 
@@ -31,7 +37,7 @@ export async function snapshotDamage(
   const finding =
     findingsOf(registry, snapshot).find(({ problem }) => !isRecordComplete || isCopiedDamage(problem)) ??
     omittedFinding(registry, isRecordComplete);
-  const isCertain = damaged.some(({ entry }) => entry.sha256 !== null);
+  const isCertain = damaged.some(({ entry }) => isDamageCertain(entry));
   const stamps = [...new Set(healed.map(({ entry }) => healingStamp(entry)))].sort();
   return {
     problem: describeBlocks(blocksOf(damaged), blockSizeBytes, isCertain) ?? finding?.problem ?? null,

@@ -1,4 +1,4 @@
-/** Verifies a map: reads every page, and checks that every referenced block object exists. Repairs nothing. */
+/** Verifies a map: reads every page, and checks that no block object is missing or truncated. Repairs nothing. */
 import { ArchipelagoError, type Generation, type PageRef } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import { decodeHeader, PageWalk } from '../../mapper/index.ts';
@@ -124,9 +124,11 @@ async function checkObjects(
   for (let at = 0; at < objects.length; at += PARALLEL) {
     const some = objects.slice(at, at + PARALLEL);
     const found = await Promise.all(some.map((name) => store.objectExists(name)));
+    const truncated = store.lengths && (await Promise.all(some.map((name) => store.lengths!.isTruncated(name))));
     some.forEach(({ generation, index, block, isOwn }, place) => {
       const object = index === block ? 'object' : `object ${index}`;
       if (!found[place]) note(`block ${block}: its ${object} of generation ${generation} is missing`);
+      if (truncated?.[place]) note(`block ${block}: its ${object} of generation ${generation} is truncated`);
       if (isOwn && block >= endIndex) note(`block ${block}: beyond the end of the volume`);
     });
     advance(some.filter(({ isOwn }) => isOwn).length);

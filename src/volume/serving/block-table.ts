@@ -127,6 +127,10 @@ export class BlockTable {
     this.closed?.confirm();
   }
 
+  isImmutable(generation: Generation): boolean {
+    return this.closed?.isImmutable(generation) ?? true;
+  }
+
   private openClosed({ generation, index }: ObjectName): BlockObject {
     if (generation === ZEROS.generation) return ZEROS;
     return this.closed?.open(generation, index) ?? this.blockStore.immutableObject(generation, index);

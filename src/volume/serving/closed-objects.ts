@@ -37,7 +37,7 @@ export class ClosedObjects {
     return this.blockStore.immutableObject(generation, index, this.map.store.volume);
   }
 
-  private isImmutable(generation: Generation): boolean {
+  isImmutable(generation: Generation): boolean {
     if (generation >= this.immutableBelow) this.confirm();
     return generation < this.immutableBelow;
   }

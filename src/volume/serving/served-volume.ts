@@ -5,7 +5,7 @@
  * The fast path, a read or overwrite within one block whose object is open, needs no promise, closure or allocation.
  * Changes of a map entry are rare in the lifetime of a block, so their code favors readability (`entry-change.ts`).
  */
-import { ArchipelagoError, assert, type Epoch, isZero, type PageRef } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Generation, isZero, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
@@ -525,6 +525,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   /** Lets backups, clones and later owners use what this owner has cached of the generations that a snapshot closed. */
   confirmClosed(): void {
     this.blocks.confirmClosed();
+  }
+
+  /** Returns true if no owner will ever change an object of this generation of the volume. */
+  isImmutable(generation: Generation): boolean {
+    return this.blocks.isImmutable(generation);
   }
 
   /** Drops all map entries from `index` on, with one record. The volume must be drained. */

@@ -8,7 +8,7 @@ import type { GroupPoint } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { OPEN_TIMEOUT_MS } from '../operations.ts';
 import type { Volume } from '../volume.ts';
-import { cancelReservation, takeSnapshotPoint } from './snapshot.ts';
+import { cancelReservation, finishSnapshotPoint, takeSnapshotPoint } from './snapshot.ts';
 
 /** The longest wait of a paused volume for the others, and of any member for a heartbeat of its coordinator. */
 export const GROUP_TIMEOUT_MS = 5000;
@@ -91,7 +91,7 @@ async function runMember(context: VolumeContext, volume: Volume, steps: Coordina
         return takeSnapshotPoint(served, generation);
       });
       await point.durable;
-      served.confirmClosed();
+      finishSnapshotPoint(context, served, point.closed);
       await steps.waitFor('leave', { id, epoch, generation, root: point.root });
     } finally {
       // If the publication is in flight, the registry applies whichever command comes first.

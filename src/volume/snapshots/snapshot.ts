@@ -1,5 +1,5 @@
 /** The owner's part of a snapshot. */
-import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Epoch, type Generation, supports, type VolumeId } from '../../base/index.ts';
 import type { ScheduleRun, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { mapOf, ownFor } from '../operations.ts';
@@ -62,7 +62,7 @@ function snapshotFenced(
       await prepared;
       const point = await volume.whileStopped(served, () => takeSnapshotPoint(served, generation));
       await point.durable;
-      served.confirmClosed();
+      finishSnapshotPoint(context, served, point.closed);
       const createdAt = new Date(context.clock.wallMs()).toISOString();
       return await context.registry.propose<'snapshot' | 'scheduledSnapshot' | 'exportSnapshot'>({
         ...selectCommand(run, exporter),
@@ -90,9 +90,18 @@ function selectCommand(run?: ScheduleRun, exporter?: string) {
 
 /** The volume must be drained. */
 export async function takeSnapshotPoint(served: ServedVolume, generation: Generation) {
+  const closed = [...served.map.liveGenerations];
   const point = await served.map.createSnapshotPoint(generation);
   served.forgetBlocks();
-  return point;
+  return { ...point, closed };
+}
+
+/** Must follow a durable snapshot point, which has `closed` those generations. */
+export function finishSnapshotPoint(context: VolumeContext, served: ServedVolume, closed: readonly Generation[]): void {
+  served.confirmClosed();
+  // Version 0.7.0 would shorten a block when it heals it, and its GC would leave the records behind.
+  if (!supports(context.level?.() ?? 0, 'recordedLengths')) return;
+  for (const generation of closed) if (served.isImmutable(generation)) context.blockStore.lengths?.record(generation);
 }
 
 export function cancelReservation({ registry }: VolumeContext, id: VolumeId, epoch: Epoch, generation: Generation) {

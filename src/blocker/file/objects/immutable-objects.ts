@@ -7,11 +7,13 @@ import type { FileStoreParts } from '../parts.ts';
 import type { ObjectFile } from './object-file.ts';
 import type { ObjectOwner } from './object-owner.ts';
 import { ObjectTable } from './object-table.ts';
+import type { RecordedLengths } from './recorded-lengths.ts';
 
 export class ImmutableObjects implements ObjectOwner {
   readonly parts: FileStoreParts;
   readonly openFlags = constants.O_RDONLY;
   readonly logDirectory = null;
+  readonly lengths: RecordedLengths | undefined;
   failure: ArchipelagoError | null = null;
   readonly syncFailure = null;
   readonly keepsUnsyncedOpen = true;
@@ -19,7 +21,8 @@ export class ImmutableObjects implements ObjectOwner {
   private inFlight = 0;
   private whenIdle: (() => void) | null = null;
 
-  constructor(parts: FileStoreParts) {
+  constructor(parts: FileStoreParts, lengths?: RecordedLengths) {
+    this.lengths = lengths;
     this.parts = parts;
     this.table = new ObjectTable(this);
   }

@@ -26,9 +26,12 @@ import { createFile, createFileLater, openFileLater, reopenFile } from './object
 import type { ObjectOwner } from './object-owner.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import { PooledWrites } from './pooled-writes.ts';
+import { truncatedError } from './recorded-lengths.ts';
 
 /** A file server sends this many bytes in about the time of another request. */
 const SERVER_GAP_BYTES = 128 << 10;
+/** Stands for a recorded length that was not looked up yet. It exceeds the size of any block. */
+const UNKNOWN_LENGTH = 2 ** 30 - 1;
 
 export class ObjectFile implements WritableBlockObject, DescriptorHolder, UnsyncedFile, ReadHistory {
   readonly generation: Generation;
@@ -54,6 +57,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
    * cannot cut off an in-flight write beyond the zeroed range (test: 'zero to the end during a large write').
    */
   private size = 0;
+  /** A shorter file is truncated. Only a read beyond the end of the file looks it up. */
+  private recordedLength: number;
   /**
    * True while the file is being opened, truncated, fenced or removed. Operations are parked meanwhile, and the caller
    * must bound their number.
@@ -71,6 +76,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   constructor(owner: ObjectOwner, generation: Generation, index: number) {
     this.owner = owner;
     this.parts = owner.parts;
+    this.recordedLength = owner.lengths === undefined ? 0 : UNKNOWN_LENGTH;
     this.generation = generation;
     this.index = index;
   }
@@ -132,6 +138,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.recentlyUsed = true;
     const length = into.byteLength;
     const present = Math.min(length, this.size - offset);
+    if (present < length && this.size < this.recordedLength) return this.readBeyondEnd(offset, into, waiter);
     if (present <= 0) {
       into.fill(0);
       return true;
@@ -148,6 +155,29 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.residency.mark(offset, present);
     if (present < length) into.fill(0, present);
     return true;
+  }
+
+  /** Zeros beyond the end of the file are data only if the file has its recorded length. */
+  private readBeyondEnd(offset: number, into: Uint8Array, waiter: StoreWaiter): false {
+    const { owner, size, recordedLength } = this;
+    if (recordedLength !== UNKNOWN_LENGTH) {
+      // The next read finds the file if an operator has restored it.
+      this.detach();
+      return refuse(waiter, truncatedError(this.path, size, recordedLength));
+    }
+    owner.operationStarted();
+    owner.lengths!.lengthOf(this).then(
+      (length) => {
+        this.recordedLength = length;
+        if (this.read(offset, into, waiter)) waiter.storeDone(null);
+        owner.operationEnded();
+      },
+      (error: unknown) => {
+        owner.operationEnded();
+        waiter.storeDone(this.failed('reading', error));
+      },
+    );
+    return false;
   }
 
   mayTriggerReadAhead(position: number, length: number): boolean {
@@ -395,9 +425,16 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   ): boolean {
     this.hasReadLater = true;
     this.begin(descriptor);
-    readWhole(reader, descriptor.fd, into, present, offset, (error) => {
+    readWhole(reader, descriptor.fd, into, present, offset, (error, count) => {
       this.end(descriptor);
       if (error !== null) return this.transferFailed(descriptor, 'reading', error, waiter);
+      if (count < present && this.owner.lengths !== undefined) {
+        // The file has shrunk since it was opened, by a healing or by damage. Its length may be on record by now.
+        if (this.descriptor === descriptor) this.size = Math.min(this.size, offset + count);
+        this.recordedLength = UNKNOWN_LENGTH;
+        if (this.read(offset, into, waiter)) waiter.storeDone(null);
+        return;
+      }
       into.fill(0, present);
       this.residency.mark(offset, present);
       waiter.storeDone(null);

@@ -2,6 +2,7 @@
 import type { ArchipelagoError } from '../../../base/index.ts';
 import type { FileStoreParts } from '../parts.ts';
 import type { ObjectFile } from './object-file.ts';
+import type { RecordedLengths } from './recorded-lengths.ts';
 
 /** The owner of an object file: a volume's owner, or the store itself for immutable objects. */
 export interface ObjectOwner {
@@ -9,6 +10,8 @@ export interface ObjectOwner {
   readonly openFlags: number;
   /** Null for an owner that never fences. */
   readonly logDirectory: string | null;
+  /** Only for immutable objects. */
+  readonly lengths?: Pick<RecordedLengths, 'lengthOf'> | undefined;
   /** Set once the owner must stop. Every later call fails with it. */
   readonly failure: ArchipelagoError | null;
   /**

@@ -72,7 +72,7 @@ export interface FileSystem {
     rename(from: string, to: string): Promise<void>;
     rm(path: string, options: RemoveOptions): Promise<void>;
     rmdir(path: string): Promise<void>;
-    stat(path: string): Promise<{ readonly blocks: number }>;
+    stat(path: string): Promise<{ readonly blocks: number; readonly size?: number }>;
     statfs(path: string): Promise<{
       readonly type?: number;
       readonly bsize: number;

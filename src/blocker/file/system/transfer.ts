@@ -8,22 +8,22 @@ export type TransferDone = (error: NodeJS.ErrnoException | null) => void;
 
 export type Reader = Pick<FileSystem, 'read'>;
 
-/** Fills the first `length` bytes of `into`. Bytes beyond the end of the file read as zeros. */
+/** Fills the first `length` bytes of `into`. Bytes beyond the end of the file read as zeros, and are not counted. */
 export function readWhole(
   files: Reader,
   fd: number,
   into: Uint8Array,
   length: number,
   position: number,
-  done: TransferDone,
+  done: (error: NodeJS.ErrnoException | null, count: number) => void,
 ): void {
   let at = 0;
   const step = () => {
     files.read(fd, into, at, length - at, position + at, (error, count) => {
-      if (error !== null) return done(error);
+      if (error !== null) return done(error, at);
       at += count;
       if (count === 0) into.fill(0, at, length);
-      if (count === 0 || at === length) return done(null);
+      if (count === 0 || at === length) return done(null, at);
       step();
     });
   };
