@@ -1,6 +1,6 @@
 /** Locates the node that a command connects to. */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { type Dirent, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import {
@@ -128,16 +128,32 @@ function findCandidates({ socket, node }: LocateOptions, context: LocateContext)
   for (const directory of directories) {
     const nodes = nodesIn(directory, host);
     if (nodes.length > 0) return node === undefined ? nodes : findNode(node, directory, host);
+    // The next directory has another cluster, whose volumes may have the same names.
+    if (hasCluster(directory)) throw stoppedClusterError(directory);
   }
   const places = directories.map((directory, index) => (index === 0 ? `./${DEFAULT_DIRECTORY}` : directory));
-  const hasStoppedCluster = directories.some((directory) => existsSync(join(directory, 'archipelago.json')));
   throw new ArchipelagoError('unavailable', `found no running node in ${places.join(', ')}`, {
     hint: `${startHint(host)}, or name the socket of a node with --socket`,
-    reason: hasStoppedCluster ? undefined : 'no-node',
+    reason: 'no-node',
   });
 }
 
-/** Returns the directories in which commands search for nodes, in order. */
+/** True if a cluster or a node was set up in the directory, whether or not it runs. */
+function hasCluster(directory: string): boolean {
+  const isNode = (name: string) =>
+    existsSync(join(directory, name, 'node.toml')) && !existsSync(join(directory, name, 'removed'));
+  return listing(directory).some(({ name }) => name === 'archipelago.json' || isNode(name));
+}
+
+function stoppedClusterError(directory: string): ArchipelagoError {
+  const isFromUp = existsSync(join(directory, 'archipelago.json'));
+  const start = isFromUp ? `start it with \`archipelago up --data ${directory}\`` : 'start one of its nodes';
+  return new ArchipelagoError('unavailable', `found no running node in ${directory}: its cluster is stopped`, {
+    hint: `${start}, or name the socket of another cluster's node with --socket`,
+  });
+}
+
+/** Returns the directories in which commands search for nodes, in order. The first that has a cluster decides. */
 export function dataDirectories({ env, cwd, host }: LocateContext): string[] {
   return [join(cwd, DEFAULT_DIRECTORY), env['ARCHIPELAGO_RUN_DIR'] || SYSTEM_DIRECTORY, ...(host ? [host.data] : [])];
 }
@@ -214,14 +230,6 @@ function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] 
 
 /** A node's socket is either in the directory itself or in a subdirectory with the node's name. */
 function socketsIn(directory: string): Candidate[] {
-  const listing = (path: string) => {
-    try {
-      return readdirSync(path, { withFileTypes: true });
-    } catch {
-      // The directory is missing or unreadable, so it has no usable node.
-      return [];
-    }
-  };
   const entries = listing(directory);
   if (entries.some((entry) => entry.name === 'admin.sock'))
     return [{ name: null, socketPath: join(directory, 'admin.sock') }];
@@ -232,4 +240,13 @@ function socketsIn(directory: string): Candidate[] {
         listing(join(directory, entry.name)).some((inner) => inner.isSocket() && inner.name === 'admin.sock'),
     )
     .map(({ name }) => ({ name, socketPath: join(directory, name, 'admin.sock') }));
+}
+
+function listing(directory: string): Dirent[] {
+  try {
+    return readdirSync(directory, { withFileTypes: true });
+  } catch {
+    // The directory is missing or unreadable, so it has no usable node.
+    return [];
+  }
 }

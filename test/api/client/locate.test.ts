@@ -69,6 +69,17 @@ describe('the node is found', () => {
     expect(paths({})).toEqual(['/s/s1/admin.sock']);
   });
 
+  it.each(['archipelago.json', 'n1/node.toml'])('never in the next directory if a stopped cluster has %s', (file) => {
+    const directory = join(cwd, 'archipelago-data');
+    rmSync(join(directory, 'cluster.json'));
+    mkdirSync(join(directory, 'n1'));
+    expect(paths({}), 'a directory without a cluster does not decide').toEqual(['/s/s1/admin.sock']);
+    writeFileSync(join(directory, file), '');
+    const stopped = { code: 'unavailable', message: expect.stringContaining(`${directory}: its cluster is stopped`) };
+    for (const options of [{}, { node: 's1' }]) expect(() => find(options)).toThrow(expect.objectContaining(stopped));
+    expect(paths({ socket: '/s/s1/admin.sock' })).toEqual(['/s/s1/admin.sock']);
+  });
+
   it('by --node among the nodes of the same directory', () => {
     expect(paths({ node: 'n2' })).toEqual(['/d/n2/admin.sock']);
     expect(() => find({ node: 's1' })).toThrow(expect.objectContaining({ code: 'not-found', hint: 'it has n1, n2' }));
