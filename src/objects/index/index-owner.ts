@@ -35,6 +35,8 @@ interface Ownership extends OwnedIndex {
   readonly lease: OwnershipLease;
   /** Another node may be the owner by now. */
   isLost: boolean;
+  /** The responses that wait for a valid lease. That of an ended liveness epoch is never extended. */
+  readonly held: Set<(isExtended: boolean) => void>;
 }
 
 export class IndexOwner {
@@ -137,7 +139,7 @@ export class IndexOwner {
   private async expectLease(owned: Ownership): Promise<void> {
     for (;;) {
       if (owned.lease.valid && !owned.isLost) return;
-      const isExtended = !owned.isLost && (await new Promise<boolean>((resolve) => owned.lease.whenExtended(resolve)));
+      const isExtended = !owned.isLost && (await whenExtended(owned));
       if (!isExtended)
         throw new ArchipelagoError('timeout', 'this node lost the object index before it could respond', {
           hint: 'try again',
@@ -274,7 +276,7 @@ export class IndexOwner {
       log: this.log,
     });
     const index = new OwnedIndex({ ...context, log: this.log }, table, acquired, () => this.reopen(owned));
-    const owned: Ownership = Object.assign(index, { lease, isLost: false });
+    const owned: Ownership = Object.assign(index, { lease, isLost: false, held: new Set<never>() });
     // Tools find the owner by this message.
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
     this.present = owned;
@@ -289,6 +291,7 @@ export class IndexOwner {
     assert(this.present === owned, 'only the current ownership is left');
     this.present = null;
     owned.isLost = true;
+    for (const release of owned.held) release(false);
     owned.stopMaintenance();
     this.closed = owned.table.close().catch((error: unknown) => {
       // This instance is never used again, and the store has closed it as far as possible.
@@ -342,6 +345,18 @@ export class IndexOwner {
       await table.close();
     }
   }
+}
+
+/** Resolves to false if the ownership is lost first, or the wait times out. */
+function whenExtended({ lease, held }: Ownership): Promise<boolean> {
+  return new Promise((resolve) => {
+    const release = (isExtended: boolean) => {
+      held.delete(release);
+      resolve(isExtended);
+    };
+    held.add(release);
+    lease.whenExtended(release);
+  });
 }
 
 /** Runs a step that only a clean release needs. */
