@@ -67,6 +67,13 @@ export function printDiagnostic(text: string, level: keyof typeof JOURNAL_PREFIX
   process.stderr.write(`${prefix}${withoutControls(text).replaceAll('\n', `\n${prefix}`)}\n`);
 }
 
+/** Names what a command is waiting for. It also prints to a pipe, where the command would otherwise be silent. */
+export function printWaitNotice(notice: string): void {
+  // Erases a progress bar, which its next update draws again.
+  if (process.stderr.isTTY) process.stderr.write('\r\x1b[K');
+  printDiagnostic(visible(notice), 'warn');
+}
+
 export function warn(warnings: readonly string[] = []): void {
   for (const warning of warnings) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
 }

@@ -7,6 +7,7 @@ import { onAbort } from '../jobs/job.ts';
 import { JOB_HEADER } from '../jobs/jobs.ts';
 import type { ClientInput, Operation } from '../operation.ts';
 import { type Endpoint, socketEndpoint } from './endpoint.ts';
+import { type NodeWatch, watchNode } from './node-watch.ts';
 
 export type HttpMethod = 'GET' | 'POST' | 'DELETE';
 
@@ -16,6 +17,8 @@ interface HttpRequest {
   readonly body?: unknown;
   /** The body of a successful response is plain text, not JSON. */
   readonly isText?: true;
+  /** The request is a change, and no job. */
+  readonly isShort?: boolean;
 }
 
 export interface RequestOptions {
@@ -53,14 +56,24 @@ export class AdminClient {
   readonly #endpoint: Endpoint;
   readonly #clock: Clock;
   readonly #defaults: RequestOptions;
+  readonly #watch: NodeWatch | null;
 
-  /** A string is a socket path. `defaults` applies to each request that has no options of its own. */
-  constructor(endpoint: string | Endpoint, clock: Clock, defaults: RequestOptions = {}) {
+  /**
+   * A string is a socket path. `defaults` applies to each request that has no options of its own. With `watch`, a
+   * request without a timeout fails when the node stops responding to probes.
+   */
+  constructor(
+    endpoint: string | Endpoint,
+    clock: Clock,
+    defaults: RequestOptions = {},
+    watch: NodeWatch | null = null,
+  ) {
     this.#endpoint = typeof endpoint === 'string' ? socketEndpoint(endpoint) : endpoint;
     this.address = this.#endpoint.address;
     this.isRemote = this.#endpoint.isRemote;
     this.#clock = clock;
     this.#defaults = defaults;
+    this.#watch = watch;
   }
 
   /** Must be used only on a client of a node on this host. */
@@ -104,13 +117,14 @@ export class AdminClient {
   /** Calls a stream operation. */
   async open<Id extends StreamId>(id: Id, input: ClientInput<Contract[Id]>): Promise<AdminStream<Output<Id>>> {
     const request = this.#start(encodeRequest(OPERATIONS[id], input as object));
+    const lost = new AbortController();
+    this.#watchDuring(request, false, (error) => lost.abort(error));
     const response = await this.#guard(request, responseTo(request));
     if (response.statusCode !== 201) decode(response, await this.#guard(request, readAll(response)), this.address);
     let text = '';
     response.setEncoding('utf8').on('data', (chunk: string) => {
       text += chunk;
     });
-    const lost = new AbortController();
     // A second line has the error of a cancelled job.
     const onEnd = () => lost.abort(streamError(text.split('\n').slice(1, -1)[0]));
     response.on('error', onEnd).on('close', onEnd);
@@ -140,6 +154,7 @@ export class AdminClient {
   protected async send(http: HttpRequest, { timeoutMs, signal }: RequestOptions): Promise<unknown> {
     signal?.throwIfAborted();
     const request = this.#start(http);
+    if (timeoutMs === undefined) this.#watchDuring(request, http.isShort === true);
     const message = `no response from ${this.address} to ${http.method} ${http.path} within ${timeoutMs} ms`;
     const expire = () => request.destroy(new ArchipelagoError('timeout', message));
     const timer = timeoutMs === undefined ? null : this.#clock.setTimer(timeoutMs, expire);
@@ -155,6 +170,26 @@ export class AdminClient {
     }
   }
 
+  #watchDuring(request: ClientRequest, isShort: boolean, onFailure?: (error: ArchipelagoError) => void): void {
+    if (this.#watch === null) return;
+    const ended = new AbortController();
+    request.once('close', () => ended.abort());
+    const prober = new AdminClient(this.#endpoint, this.#clock);
+    void watchNode({
+      ...this.#watch,
+      address: this.address,
+      isChange: request.method !== 'GET',
+      shortRequest: isShort ? `${request.method} ${request.path}` : undefined,
+      clock: this.#clock,
+      probe: (signal) => prober.send({ method: 'GET', path: '/healthz' }, { signal }),
+      ended: ended.signal,
+    }).then((error) => {
+      if (error === null) return;
+      onFailure?.(error);
+      request.destroy(error);
+    });
+  }
+
   #start({ method, path, body }: HttpRequest): ClientRequest {
     const text = body === undefined ? undefined : JSON.stringify(body);
     const headers =
@@ -168,7 +203,7 @@ export class AdminClient {
   }
 }
 
-function encodeRequest({ route }: Operation, input: { query?: object; body?: unknown }): HttpRequest {
+function encodeRequest({ route, kind }: Operation, input: { query?: object; body?: unknown }): HttpRequest {
   const [method, template] = route.split(' ') as [HttpMethod, string];
   const path = template.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(input, name)));
   // False is the default of every flag. It is omitted, because the previous version rejects the flags that it lacks.
@@ -176,7 +211,8 @@ function encodeRequest({ route }: Operation, input: { query?: object; body?: unk
     .flatMap(([name, values]) => [values].flat().map((value) => [name, value]))
     .filter(([, value]) => value !== undefined && value !== false)
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
-  return { method, path: query.length === 0 ? path : `${path}?${query.join('&')}`, body: input.body };
+  const isShort = method !== 'GET' && kind !== 'job';
+  return { method, path: query.length === 0 ? path : `${path}?${query.join('&')}`, body: input.body, isShort };
 }
 
 function responseTo(request: ClientRequest): Promise<IncomingMessage> {

@@ -1,9 +1,10 @@
 import type { AdminClient, AdminRequest, RequestOptions } from './client.ts';
 
-/** Returns a request function that locates its node on each call, and applies `options` to every request. */
+/** Returns a request function that locates its node on each call, and applies `defaults` to every request. */
 export function lazyRequest(
   client: () => AdminClient | Promise<AdminClient>,
-  options: RequestOptions = {},
+  defaults: RequestOptions = {},
 ): AdminRequest {
-  return async (id, ...[input]) => (await client()).request(id, ...([input, options] as never));
+  return async (id, ...[input, options]) =>
+    (await client()).request(id, ...([input, { ...defaults, ...options }] as never));
 }

@@ -15,6 +15,7 @@ import {
   startHint,
 } from '../../base/index.ts';
 import { AdminClient } from './client.ts';
+import type { NodeWatch } from './node-watch.ts';
 import { remoteEndpoint } from './remote.ts';
 
 /** A node that does not respond in time is skipped. On a busy host, all nodes may miss the first timeout. */
@@ -81,22 +82,47 @@ export function refuseRemote(
   throw new ArchipelagoError('invalid-argument', message, { hint: remedy });
 }
 
-export async function connect(options: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
+interface ConnectOptions extends LocateOptions, NodeWatch {
+  /** The request changes the state of the node that receives it, so a lapse of its lease must not select another. */
+  readonly actsOnNode?: boolean | undefined;
+}
+
+export async function connect(options: ConnectOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
   if (isRemote(options, context)) return connectRemote(options, clock, context);
   const candidates = locate(options, context);
-  const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
+  const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock, {}, options));
   // With a single candidate, the error of the real request is more informative than a probe.
   if (clients.length === 1) return clients[0]!;
-  for (const timeoutMs of PROBE_TIMEOUTS_MS)
-    for (const client of clients) if (await client.isAlive(timeoutMs)) return client;
+  for (const timeoutMs of PROBE_TIMEOUTS_MS) {
+    const client = await choose(clients, timeoutMs, options.actsOnNode === true);
+    if (client !== null) return client;
+  }
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
   throw new ArchipelagoError('unavailable', `no node responds; tried ${tried}`, {
     hint: startHint(context.host ?? null),
   });
 }
 
-async function connectRemote({ node }: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
-  const client = new AdminClient(remoteEndpoint(context.env, clock, context.warn ?? (() => undefined)), clock);
+/** Returns the first node that is ready, or else the first that responds: some commands need no lease or quorum. */
+async function choose(clients: readonly AdminClient[], timeoutMs: number, takesAny: boolean) {
+  let responsive: AdminClient | null = null;
+  for (const client of clients) {
+    const error = await client.checkReady({ timeoutMs }).then(
+      () => null,
+      (thrown: ArchipelagoError) => thrown,
+    );
+    if (error === null) return client;
+    if (error.code === 'timeout' || responsive !== null || !(await client.isAlive(timeoutMs))) continue;
+    if (takesAny) return client;
+    responsive = client;
+  }
+  return responsive;
+}
+
+async function connectRemote(options: ConnectOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
+  const { node } = options;
+  const endpoint = remoteEndpoint(context.env, clock, context.warn ?? (() => undefined));
+  const client = new AdminClient(endpoint, clock, {}, options);
   if (node === undefined) return client;
   // Locks and opens apply to the node that receives the request, so --node must never be ignored.
   const { name } = await client.request('identity');

@@ -5,7 +5,7 @@ import { lazyRequest } from '../../api/client/lazy-request.ts';
 import { connect, currentContext, refuseRemote } from '../../api/client/locate.ts';
 import type { CliHandlers } from '../../api/host/commands.ts';
 import type { Clock } from '../../base/index.ts';
-import { printResult, type Result } from '../../terminal/output.ts';
+import { printResult, printWaitNotice, type Result } from '../../terminal/output.ts';
 
 export interface GlobalOptions {
   json?: true;
@@ -45,6 +45,8 @@ export interface LeafCommand<O> {
   hostOnly?: true;
   /** --node is a request parameter, and does not select the node to connect to. */
   nodeIsParameter?: true;
+  /** The command changes the state of the node that it connects to. By default, that is the first that responds. */
+  actsOnNode?: true;
   /** Resolves to null if the action has printed its own output. */
   run(call: CommandContext<O>): Promise<Result | null>;
 }
@@ -78,7 +80,7 @@ export function nodeOptions(): Option[] {
     ).helpGroup(COMMON_HEADING),
     new Option(
       '--node <name>',
-      'node to connect to, if there are several (default: the first that responds)',
+      'node to connect to, if there are several (default: the first that is ready)',
     ).helpGroup(COMMON_HEADING),
   ];
 }
@@ -105,8 +107,13 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
     const given: readonly unknown[] = command.processedArgs;
     const last = given.at(-1);
     const { node, ...anyNode } = options;
-    const client = () =>
-      connect(leaf.nodeIsParameter === true ? anyNode : { ...anyNode, node }, session.clock, currentContext());
+    const target = {
+      ...anyNode,
+      ...(leaf.nodeIsParameter !== true && { node }),
+      actsOnNode: leaf.actsOnNode,
+      onWait: options.json ? undefined : printWaitNotice,
+    };
+    const client = () => connect(target, session.clock, currentContext());
     const result = await leaf.run({
       args: given.filter((arg): arg is string => typeof arg === 'string'),
       rest: Array.isArray(last) ? (last as string[]) : [],

@@ -18,7 +18,7 @@ const FAILED = 255;
 export async function runVlmc(words: readonly string[], clock: Clock): Promise<number> {
   const allPrinted = watchOutput();
   const args = parseArguments(words);
-  const api = lazyRequest(() => connect({}, clock, currentContext()));
+  const api = lazyRequest(() => connect({ actsOnNode: true }, clock, currentContext()));
   const tools: Tools = {
     api,
     devices: openHostDevices({ api, clock }),

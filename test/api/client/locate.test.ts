@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import {
   connect,
   currentContext,
@@ -162,12 +162,24 @@ describe('with several nodes', () => {
     served = await serve();
   });
   afterEach(() => served.stop());
-  const connected = () => connect({}, systemClock, { env: { ARCHIPELAGO_RUN_DIR: systemDirectory }, cwd });
+  const connected = (options = {}) =>
+    connect(options, systemClock, { env: { ARCHIPELAGO_RUN_DIR: systemDirectory }, cwd });
 
   it('the first responsive node is used, and dead or stopped nodes are skipped', async () => {
     const stopped = await mute(join(cwd, 'stopped.sock'));
     cluster(join(cwd, 'archipelago-data'), { n1: '/nowhere/n1.sock', n2: stopped, n3: served.socketPath });
     expect((await connected()).socketPath).toBe(served.socketPath);
+  });
+
+  it('a ready node is preferred, unless the command acts on its node', async () => {
+    const other = await serve();
+    onTestFinished(() => other.stop());
+    cluster(join(cwd, 'archipelago-data'), { n1: served.socketPath, n2: other.socketPath });
+    served.ready = false;
+    expect((await connected()).socketPath).toBe(other.socketPath);
+    expect((await connected({ actsOnNode: true })).socketPath).toBe(served.socketPath);
+    other.ready = false;
+    expect((await connected()).socketPath, 'some commands need no quorum').toBe(served.socketPath);
   });
 
   it('the error lists all nodes if none responds', async () => {

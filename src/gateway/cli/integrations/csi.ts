@@ -8,6 +8,7 @@ export function addCsiCommand(program: Command, session: CliSession, { version }
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode' | 'host'>>(program, session, {
     usage: 'csi',
     hostOnly: true,
+    actsOnNode: true,
     summary: 'Run the Kubernetes CSI driver',
     details:
       'Runs in the foreground on a host that has a node; the Helm chart or the manifests start it. With --mode ' +

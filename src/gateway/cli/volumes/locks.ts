@@ -7,6 +7,7 @@ import { checkedName } from '../options/volume-names.ts';
 export function addLockCommands(volume: Command, session: CliSession): void {
   addLeaf<{ shared?: true; sticky?: true; force?: true }>(volume, session, {
     usage: 'open <volume>',
+    actsOnNode: true,
     summary: 'Open a volume for exclusive write access from one node',
     details:
       'Opening is optional: by default, clients on all nodes can write to a volume. After an exclusive open, ' +
@@ -31,6 +32,7 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ ifOpen?: true }>(volume, session, {
     usage: 'close <volume>',
+    actsOnNode: true,
     summary: 'Close a volume that a node has opened',
     options: [new Option('--if-open', 'succeed if the node does not have the volume open')],
     examples: ['volume close disk1 --node n1'],
@@ -41,6 +43,7 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'lock <volume>',
+    actsOnNode: true,
     summary: 'Lock a volume to one node until it is unlocked',
     details:
       'Like an exclusive open, but it also pins ownership: ' +
@@ -53,6 +56,7 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ force?: true }>(volume, session, {
     usage: 'unlock <volume>',
+    actsOnNode: true,
     summary: 'Release the lock on a volume',
     options: [new Option('--force', "break another node's lock; that node is fenced until it opens the volume again")],
     examples: ['volume unlock disk1 --node n1', 'volume unlock disk1 --force'],
