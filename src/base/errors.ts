@@ -56,7 +56,17 @@ export interface ErrorBody {
 }
 
 /** The causes that a caller must distinguish from others with the same code. No decision may depend on a message. */
-const REASONS = ['account-overload', 'backing-file', 'name-reserved', 'no-node', 'volume-removed'] as const;
+const REASONS = [
+  'account-overload',
+  'backing-file',
+  // A data process is hung. The request had no effect, or is idempotent.
+  'hung',
+  // A data process has hung during a request that must not be repeated blindly.
+  'hung-in-flight',
+  'name-reserved',
+  'no-node',
+  'volume-removed',
+] as const;
 
 type ErrorReason = (typeof REASONS)[number];
 

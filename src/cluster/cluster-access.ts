@@ -1,10 +1,11 @@
 /**
  * The admin handlers' access to the cluster. Registry changes are proposed on this node. Work on a volume is done by
- * its owner, or by this node if it has none. Reads wait for a quorum, so they are linearizable across nodes.
+ * its owner, or by `dataNode` if it has none. Reads wait for a quorum, so they are linearizable across nodes.
  */
 import {
   ArchipelagoError,
   type Clock,
+  hasReason,
   type LivenessEpoch,
   type Log,
   retryUntil,
@@ -18,6 +19,7 @@ import type { ClusterLinks } from './cluster-links.ts';
 import type { Fanout } from './fanout/fanout.ts';
 import type { MemberStatus, Outcome, RelayedMethod } from './fanout/methods.ts';
 import { callDirectly } from './fanout/relay.ts';
+import type { HangWatch } from './leases/hang-watch.ts';
 import type { NodeMethods } from './protocol.ts';
 import { RetryQueues } from './retry-queues.ts';
 
@@ -42,6 +44,7 @@ export interface ClusterAccessOptions {
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Without it, this node calls every member itself. */
   readonly fanout?: Fanout;
+  readonly hang?: Pick<HangWatch, 'isHung' | 'refusal'>;
 }
 
 export class ClusterAccess {
@@ -89,25 +92,52 @@ export class ClusterAccess {
     });
   }
 
-  /** Returns the node that owns a volume, or this node if it has no owner. */
+  /** The node for work that any data process can do: this one, unless its process is hung and another has a lease. */
+  get dataNode(): string {
+    if (!this.options.hang?.isHung) return this.node;
+    const others = this.registry.nodes().filter(({ name, alive }) => alive && name !== this.node);
+    return (others.find(({ drained }) => drained === undefined) ?? others[0])?.name ?? this.node;
+  }
+
+  /** True if this node's data process is hung, and no other can take its work. A retry would only delay the error. */
+  get isStranded(): boolean {
+    return this.options.hang?.isHung === true && this.dataNode === this.node;
+  }
+
+  /** Throws `unavailable` if this node's data process is hung. For work that no other node can do. */
+  refuseIfHung(): void {
+    if (this.options.hang?.isHung) throw this.options.hang.refusal();
+  }
+
+  /** Returns the node that owns a volume, or `dataNode` if it has no owner. */
   ownerOf({ owner }: VolumeRecord): string {
-    return owner?.node ?? this.node;
+    return owner?.node ?? this.dataNode;
+  }
+
+  /** Makes an idempotent call on `dataNode`. If this node's data process hangs meanwhile, another node repeats it. */
+  atDataNode<Name extends 'diff' | 'sealLogs'>(
+    method: Name,
+    parameters: ParametersOf<NodeMethods, Name>,
+  ): Promise<ResultOf<NodeMethods, Name>> {
+    const call = () => this.atNode(this.dataNode, method, parameters);
+    if (this.options.hang === undefined) return call();
+    return call().catch((error: unknown) => (hasReason(error, 'hung') ? call() : Promise.reject(error)));
   }
 
   /** Repeats `lookUp` and `call` while `call` fails with an error that `retryOn` selects. A failed lookup is final. */
   followOwner<Target, Result>(
     lookUp: () => Promise<Target>,
     call: (target: Target) => Promise<Result>,
-    { timeoutMs = OWNER_TIMEOUT_MS, intervalMs = RETRY_MS, retryOn = hadNoEffect } = {},
+    { timeoutMs = OWNER_TIMEOUT_MS, intervalMs = RETRY_MS, retryOn = mayRepeat } = {},
   ): Promise<Result> {
     const { clock } = this;
     let wasCalled = false;
     let startedMs = clock.nowMs();
     let deadlineMs = startedMs + timeoutMs;
     const mayRetry = (error: ArchipelagoError) => {
-      // The attempt may have waited behind the command that moved the volume.
-      if (error.code === 'stale-epoch') deadlineMs += clock.nowMs() - startedMs;
-      return wasCalled && retryOn(error) && clock.nowMs() < deadlineMs;
+      // The attempt may have waited behind the command that moved the volume, or run long before its node hung.
+      if (error.code === 'stale-epoch' || error.reason === 'hung') deadlineMs += clock.nowMs() - startedMs;
+      return wasCalled && retryOn(error) && !this.isStranded && clock.nowMs() < deadlineMs;
     };
     const retry = { clock, timeoutMs: timeoutMs + CONTENTION_TIMEOUT_MS, intervalMs, retryOn: mayRetry };
     return retryUntil(retry, async () => {
@@ -192,6 +222,11 @@ export class ClusterAccess {
 /** The node is no longer the owner, is unreachable, or cannot reach another node that it needs. */
 export function hadNoEffect({ code }: ArchipelagoError): boolean {
   return code === 'stale-epoch' || code === 'unavailable';
+}
+
+/** Like `hadNoEffect`, or a hung data process has not responded to an idempotent call. */
+export function mayRepeat(error: ArchipelagoError): boolean {
+  return hadNoEffect(error) || error.reason === 'hung';
 }
 
 export function unknownNode(name: string): ArchipelagoError {

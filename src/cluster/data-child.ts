@@ -7,6 +7,7 @@ import type { NodeConfig } from '../daemon/config.ts';
 import { DATA_ENVIRONMENT, DATA_NODE_FLAGS } from '../daemon/flags.ts';
 import type { FrontLink } from '../daemon/front/link.ts';
 import { isRunning, isStopped, readPidFile, signalProcess } from '../daemon/processes.ts';
+import { SlowStart } from '../daemon/slow-start.ts';
 import { POLL_MS, Supervisor } from '../daemon/supervisor.ts';
 import type { Channel, Handlers, LinePort } from '../rpc/index.ts';
 import { type ControlMethods, DATA_PROCESS, type DataMethods } from './protocol.ts';
@@ -44,6 +45,12 @@ export class DataChild extends Supervisor<ControlMethods, DataMethods, LinePort>
   /** True if the process is absent or stopped by a signal, as opposed to busy. */
   get isStopped(): boolean {
     return this.pid === null || isStopped(this.pid);
+  }
+
+  /** Returns a function that reports whether the current process has been active since the previous call. */
+  sampleActivity(): (intervalMs: number) => boolean {
+    const activity = this.pid === null ? null : new SlowStart(this.pid);
+    return (intervalMs) => activity?.excuses(intervalMs) ?? false;
   }
 
   /** Resolves when the first data process is in use. */

@@ -10,12 +10,15 @@ export interface SealingNode {
   readonly node: string;
   readonly registry: Registry;
   readonly atNode: ClusterLinks['call'];
+  /** Without it, only this node's data process is used. */
+  atDataNode?(method: 'sealLogs', parameters: { seals: readonly Seal[] }): Promise<void>;
 }
 
-/** Seals through this node's data process. */
-export async function seal({ node, atNode }: SealingNode, seals: readonly Seal[]): Promise<void> {
-  for (let at = 0; at < seals.length; at += SEALS_PER_CALL)
-    await atNode(node, 'sealLogs', { seals: seals.slice(at, at + SEALS_PER_CALL) });
+export async function seal(sealing: SealingNode, seals: readonly Seal[]): Promise<void> {
+  for (let at = 0; at < seals.length; at += SEALS_PER_CALL) {
+    const batch = { seals: seals.slice(at, at + SEALS_PER_CALL) };
+    await (sealing.atDataNode?.('sealLogs', batch) ?? sealing.atNode(sealing.node, 'sealLogs', batch));
+  }
 }
 
 /** Seals the log that a revert or a removal is about to discard. A locked volume is refused, and keeps its guest. */

@@ -18,6 +18,8 @@ export interface HeldMessage {
   duplicate(): Promise<unknown>;
   /** Delivers the message, and passes the response to its sender. */
   deliver(): void;
+  /** Passes an error to the sender instead. */
+  fail(error: ArchipelagoError): void;
 }
 
 export type SlowCluster = Awaited<ReturnType<typeof newSlowCluster>>;
@@ -43,7 +45,7 @@ export async function newSlowCluster(level: number = LATEST_LEVEL, options: Part
     if (onHeld === undefined) return send();
     holds.delete(name);
     const duplicate = () => time.until(send().catch((error) => error));
-    return new Promise((resolve) => onHeld({ duplicate, deliver: () => resolve(send()) }));
+    return new Promise((resolve, fail) => onHeld({ duplicate, fail, deliver: () => resolve(send()) }));
   }
   const call = async (node: string, method: string, parameters: unknown) => {
     const code = cluster.nodes.has(node) ? failures.get(node) : 'unavailable';

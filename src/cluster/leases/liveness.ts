@@ -27,6 +27,8 @@ export interface NodeLivenessOptions {
   ) => Promise<CommandValues[Type]>;
   /** Kills the current data process, which is then replaced. */
   readonly restartData: () => void;
+  /** Called when the lease has expired. `ping` settles when the data process has responded or exited. */
+  readonly onExpiry?: (ping: Promise<void>) => void;
 }
 
 export class NodeLiveness {
@@ -164,12 +166,14 @@ export class NodeLiveness {
   private async revive(livenessEpoch: LivenessEpoch): Promise<void> {
     if (this.reviving !== null) return;
     this.reviving = livenessEpoch;
-    const { node, leases, log, propose } = this.options;
+    const { node, leases, log, propose, onExpiry } = this.options;
     this.expirations++;
     log.warn({ livenessEpoch }, 'the lease of this node has expired, and its volumes have failed over');
     leases()?.begin(null);
     try {
-      await this.pingData();
+      const ping = this.pingData();
+      onExpiry?.(ping);
+      await ping;
       await propose<'reviveNode'>({ type: 'reviveNode', node, livenessEpoch });
     } catch (error) {
       // The data process has died or was restarted. Its successor's start assigns a new liveness epoch too.

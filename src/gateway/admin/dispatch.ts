@@ -84,7 +84,7 @@ export class Dispatcher {
     );
     // The client must learn this at once: the job cleans up only after the client has stopped its I/O.
     onAbort(job.signal, () => {
-      if (job.signal.reason.code === 'cancelled')
+      if (job.signal.reason.code === 'cancelled' || job.signal.reason.reason === 'hung')
         response.end(`${JSON.stringify({ error: redact(job.signal.reason.toBody()) })}\n`);
     });
     await job.result.catch((err: unknown) => {

@@ -7,6 +7,7 @@ import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import { DataChild } from '../../cluster/data-child.ts';
 import { Fanout } from '../../cluster/fanout/fanout.ts';
 import { IndexClient } from '../../cluster/index-client.ts';
+import { HangWatch } from '../../cluster/leases/hang-watch.ts';
 import type { NodeLeases } from '../../cluster/leases/leases.ts';
 import { NodeLiveness } from '../../cluster/leases/liveness.ts';
 import { RaftAdmission } from '../../cluster/membership/admission.ts';
@@ -22,6 +23,7 @@ import { MountCheck } from '../../cluster/membership/mount-check.ts';
 import { StoreHosts } from '../../cluster/membership/store-hosts.ts';
 import { FILES_SOCKET } from '../../cluster/objects-methods.ts';
 import { type Propose, proposeUntilKnown } from '../../cluster/proposing.ts';
+import { DATA_PROCESS, type DataMethods } from '../../cluster/protocol.ts';
 import { filesUrl } from '../../daemon/announced.ts';
 import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -34,6 +36,7 @@ import type { HttpServer } from '../../gateway/admin/server.ts';
 import type { IndexCaller } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
+import type { Caller } from '../../rpc/index.ts';
 import { TenantCredentials } from '../../services/accounts/credentials.ts';
 import { NodeEvents } from '../../services/events/events.ts';
 import type { HealthMonitor } from '../../services/health/monitor.ts';
@@ -73,6 +76,9 @@ export class Components {
   readonly initialLevel: InitialLevel | null;
 
   readonly child: DataChild;
+  readonly hang: HangWatch;
+  /** Calls the data process for a client or another node, which must not wait for a hung process. */
+  readonly requestData: Caller<DataMethods>;
   private readonly credentials: TenantCredentials;
   readonly objectGateway: ObjectGateway;
   readonly callIndex: IndexCaller;
@@ -141,20 +147,17 @@ export class Components {
       },
       started: (channel) => activateDataProcess(this, channel),
     });
-    this.callIndex = new IndexClient(join(config.dataDirectory, FILES_SOCKET), systemClock).call;
+    this.hang = new HangWatch({ ...shared, onHang: () => void this.drainedLeader.resign() });
+    this.requestData = this.hang.guardCalls(this.child.request, DATA_PROCESS.methods);
+    this.callIndex = this.connectIndex();
     this.objectGateway = new ObjectGateway(
       { ...shared, barrier },
       this.createReadiness(),
       (command) => propose<typeof command.type>(command),
       () => this.credentials,
     );
-    this.liveness = new NodeLiveness({
-      ...shared,
-      leases: () => this.leases,
-      propose,
-      restartData: () => this.child.kill(),
-    });
-    const { child, fanout, admission, space, isReady } = this;
+    this.liveness = this.createLiveness(propose);
+    const { child, hang, fanout, admission, space, isReady } = this;
     this.services = createServices({
       ...shared,
       runId: randomBytes(4).toString('hex'),
@@ -165,6 +168,7 @@ export class Components {
       barrier,
       runJob,
       request: child.request,
+      hang,
       livenessEpoch: () => this.liveness.livenessEpoch,
       others: () => this.connectedNodes(),
       candidates: () => drainCandidates(config.name, this.registry.nodes(), this.links),
@@ -177,7 +181,7 @@ export class Components {
       filesUrl: filesUrl(config),
       addressIssuer: config.files?.oidc?.shareByAddress ? config.files.oidc.issuer : null,
     });
-    this.drainedLeader = new DrainedLeader({ ...shared, raft, links, isDrained: () => drainMark.mode !== undefined });
+    this.drainedLeader = this.createDrainedLeader();
     const { workers, registryBackup, drainMark } = this.services;
     const probes = () => this.prober?.probes();
     const sources = { probes, child, links, admission, registryBackup, space, drainMark, isReady };
@@ -210,6 +214,31 @@ export class Components {
   private membershipChanged(): void {
     this.addresses.membersChanged();
     this.membership.membersChanged();
+  }
+
+  private createLiveness(propose: Propose): NodeLiveness {
+    return new NodeLiveness({
+      ...this.shared,
+      leases: () => this.leases,
+      propose,
+      restartData: () => this.child.kill(),
+      onExpiry: (ping) => void this.hang.watch(ping, this.child.sampleActivity()),
+    });
+  }
+
+  private connectIndex(): IndexCaller {
+    const { call } = new IndexClient(join(this.config.dataDirectory, FILES_SOCKET), systemClock);
+    return (name, request, origin) => this.hang.guard<unknown>(() => call(name, request, origin)) as never;
+  }
+
+  private createDrainedLeader(): DrainedLeader {
+    return new DrainedLeader({
+      ...this.shared,
+      raft: () => this.raft,
+      links: () => this.links,
+      isDrained: () => this.services.drainMark.mode !== undefined,
+      isHung: () => this.hang.isHung,
+    });
   }
 
   private createReadiness(): NodeReadiness {

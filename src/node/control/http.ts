@@ -13,6 +13,7 @@ import { clusterStatus } from '../../services/nodes/cluster-status.ts';
 import { adminGate } from '../../services/tokens/gate.ts';
 import type { Components } from './components.ts';
 import { guardedByFloor } from './floor-guard.ts';
+import { guardStreams } from './hang-guard.ts';
 
 export async function serveHttp(node: Components): Promise<void> {
   const { config, raft, links, services, log } = node;
@@ -29,15 +30,15 @@ export async function serveHttp(node: Components): Promise<void> {
     members: node.members,
     diagnostics: node.diagnostics,
     events: node.events,
-    request: node.child.request,
+    request: node.requestData,
     files: node.callIndex,
     localBases: localBasesOf(config),
     runJob,
     gatewayStarted: () => node.objectGateway.started(),
     gatewayProbe: () => node.prober?.probes().gateway,
-    layOut: (request, job) => node.objectGateway.layOut(request, job),
+    layOut: (request, job) => node.hang.guard(() => node.objectGateway.layOut(request, job), true),
   });
-  const handlers = guardedByFloor(node.floor, unguarded, SERVED_WHILE_WAITING);
+  const handlers = guardedByFloor(node.floor, guardStreams(node.hang, unguarded), SERVED_WHILE_WAITING);
   node.events.addFeeds(handlers);
   const { socket: socketPath, access, listen, tokenFile } = config.http;
   const metrics = createMetrics(node, health);
@@ -57,7 +58,7 @@ export async function serveHttp(node: Components): Promise<void> {
 }
 
 function createMetrics(node: Components, health: HealthMonitor): NodeMetrics {
-  const { registry, raft, links, counts, child } = node;
+  const { registry, raft, links, counts, requestData } = node;
   return new NodeMetrics({
     ...node.shared,
     accounts: new AccountList({ registry, files: node.callIndex, clock: systemClock }),
@@ -72,8 +73,8 @@ function createMetrics(node: Components, health: HealthMonitor): NodeMetrics {
     certificates: () => node.prober?.probes().certificates ?? [],
     health: () => health.forScrape(),
     store: () => node.reporter.store(),
-    dataStatistics: () => child.request('figures', {}),
-    volumeSeries: () => child.request('volumeSeries', { limit: node.config.metrics.maxVolumes }),
+    dataStatistics: () => requestData('figures', {}),
+    volumeSeries: () => requestData('volumeSeries', { limit: node.config.metrics.maxVolumes }),
     gatewayStatistics: () => node.objectGateway.statistics(),
   });
 }

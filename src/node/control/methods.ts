@@ -14,7 +14,7 @@ export function nodeMethods(node: Components): Handlers<NodeMethods> {
     ...node.shared,
     hasLease: node.isReady,
     clientNotes: node.clientNotes,
-    request: node.child.request,
+    request: node.requestData,
     barrier: () => node.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
     handlers: {
       ...guardedByFloor(node.floor, node.services.methods, ['drainState']),

@@ -8,6 +8,7 @@ import { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { Fanout } from '../../cluster/fanout/fanout.ts';
 import { LeaderWorkers } from '../../cluster/leader-workers.ts';
+import type { HangWatch } from '../../cluster/leases/hang-watch.ts';
 import type { Propose } from '../../cluster/proposing.ts';
 import type { DataMethods, NodeMethods } from '../../cluster/protocol.ts';
 import { SealWorker } from '../../cluster/seal-worker.ts';
@@ -18,7 +19,7 @@ import { JobTable } from '../../gateway/admin/job-table.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { backupStoreOf, RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
 import { drainEndedError, type Registry } from '../../registry/index.ts';
-import type { Caller, Handlers } from '../../rpc/index.ts';
+import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import { KeySharing } from '../../services/backups/key-sharing.ts';
 import { BackupProcesses } from '../../services/backups/processes.ts';
 import { BackupSweeper } from '../../services/backups/sweeper.ts';
@@ -59,6 +60,8 @@ export interface ServicesOptions extends Pick<DrainingOptions, 'others' | 'candi
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
+  /** Without it, requests wait for a hung data process until their timeouts. */
+  readonly hang?: HangWatch;
   readonly runJob: RunJob;
   /** Gives up the Raft leadership, if another voter can take it. */
   readonly resign?: () => Promise<void>;
@@ -118,7 +121,7 @@ export function createServices(options: ServicesOptions) {
 }
 
 function createDrain(options: ServicesOptions, cluster: ClusterAccess) {
-  const { node, registry, request, resign } = options;
+  const { node, registry, request, resign, hang } = options;
   const drainMark = new DrainMark(options);
   const draining = new Draining({
     ...options,
@@ -127,15 +130,16 @@ function createDrain(options: ServicesOptions, cluster: ClusterAccess) {
     isDrained: () => drainMark.mode !== undefined,
     ownedCount: () => registry.volumesOf(node).filter(({ owner }) => owner !== null).length,
   });
+  const drain = async (batch: ParametersOf<NodeMethods, 'drain'>) => {
+    drainMark.set(batch);
+    // The response follows an acquisition of the object index that is in flight.
+    await Promise.all([request('avoidIndex', {}), batch.continues || resign?.()]);
+    const drained = await draining.drainBatch(batch);
+    if (drainMark.mode === undefined) throw drainEndedError(node);
+    return { node, ...drained };
+  };
   const methods = {
-    async drain(batch) {
-      drainMark.set(batch);
-      // The response follows an acquisition of the object index that is in flight.
-      await Promise.all([request('avoidIndex', {}), batch.continues || resign?.()]);
-      const drained = await draining.drainBatch(batch);
-      if (drainMark.mode === undefined) throw drainEndedError(node);
-      return { node, ...drained };
-    },
+    drain: (batch) => hang?.guard(() => drain(batch)) ?? drain(batch),
     drainTask: (query) => draining.tasks.status(query),
     drainState: () => draining.state,
   } satisfies Partial<Handlers<NodeMethods>>;

@@ -3,12 +3,12 @@
 import type { IndexCheckView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Job, type JobControl, startJob } from '../../api/jobs/job.ts';
-import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { NO_INDEX_REPORT } from '../../objects/control-process.ts';
 
-/** The lease of a dead owner expires well within this time. */
-const OWNER_RETRY = { timeoutMs: 30_000, intervalMs: 200 };
+/** The lease of a dead owner expires well within this time. A hung owner may still complete its repair. */
+const OWNER_RETRY = { timeoutMs: 30_000, intervalMs: 200, retryOn: hadNoEffect };
 
 type IndexJob = Job<IndexCheckView>;
 
@@ -33,10 +33,11 @@ export function indexHandlers(cluster: ClusterAccess) {
         ),
       );
       const request = { record, roles };
+      const node = cluster.dataNode;
       return runTask(job, {
         clock: cluster.clock,
-        start: (task) => cluster.atNode(cluster.node, 'checkIndex', { ...request, ...task }),
-        status: (query) => cluster.atNode(cluster.node, 'task', query),
+        start: (task) => cluster.atNode(node, 'checkIndex', { ...request, ...task }),
+        status: (query) => cluster.atNode(node, 'task', query),
         isHarmless: true,
       });
     });
@@ -70,6 +71,6 @@ export function indexHandlers(cluster: ClusterAccess) {
   return {
     checkObjects: startCheck,
     repairObjects: ({ body }) => (body.acceptLoss ? startRepair() : startCheck()),
-    objectsProgress: () => progressAt(repair?.owner ?? cluster.node),
+    objectsProgress: () => progressAt(repair?.owner ?? cluster.dataNode),
   } satisfies Partial<AdminHandlers>;
 }

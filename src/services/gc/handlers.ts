@@ -22,7 +22,9 @@ const START_TIMEOUT_MS = 10_000;
 /** A new owner of the object index keeps all tombstones for up to 70 s, until its predecessor's uploads have ended. */
 const NEW_OWNER_RETRY = {
   timeoutMs: 90_000,
-  retryOn: ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout',
+  // Only this node's data process leads to the index.
+  retryOn: ({ code, reason }: ArchipelagoError) =>
+    (code === 'unavailable' || code === 'timeout') && reason !== 'hung' && reason !== 'hung-in-flight',
 };
 const PROGRESS_TIMEOUT_MS = 1000;
 

@@ -1,6 +1,6 @@
 /**
- * Makes a drained node give up the Raft leadership. It still votes and stands for election, because it may be the only
- * voter that can win.
+ * Makes a drained node give up the Raft leadership, and one whose data process is hung: the leader's workers need that
+ * process. The node still votes and stands for election, because it may be the only voter that can win.
  */
 import { type Clock, type Log, retryUntil, type Timer } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
@@ -26,6 +26,7 @@ export interface DrainedLeaderOptions {
   readonly raft: () => Pick<RaftNode, 'coreStatus' | 'status' | 'transferLeadership'>;
   readonly links: () => Pick<ClusterLinks, 'call' | 'isConnected'>;
   readonly isDrained: () => boolean;
+  readonly isHung: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -69,8 +70,8 @@ export class DrainedLeader {
   }
 
   private get mustResign(): boolean {
-    const { isDrained, raft, node } = this.options;
-    return isDrained() && raft().status().leader === node;
+    const { isDrained, isHung, raft, node } = this.options;
+    return (isDrained() || isHung()) && raft().status().leader === node;
   }
 
   private async transfer(): Promise<void> {
@@ -81,7 +82,7 @@ export class DrainedLeader {
     if (clock.nowMs() > this.restUntilMs + MAX_REST_MS) this.recentTransfers = 0;
     const to = successors[this.recentTransfers % successors.length]!;
     this.restUntilMs = clock.nowMs() + Math.min(MAX_REST_MS, MIN_REST_MS * 2 ** this.recentTransfers++);
-    log.info({ to }, 'this node is drained: transferring the leadership');
+    log.info({ to }, `this node is ${this.options.isHung() ? 'hung' : 'drained'}: transferring the leadership`);
     raft().transferLeadership(to);
     const wait = { clock, timeoutMs: 2 * config.raft.electionTimeoutMs, intervalMs: POLL_MS };
     await retryUntil(wait, () => (raft().status().leader ?? node) !== node);

@@ -3,7 +3,7 @@ import { ArchipelagoError, pause } from '../../base/index.ts';
 import {
   type ClusterAccess,
   CONTENTION_TIMEOUT_MS,
-  hadNoEffect,
+  mayRepeat,
   OWNER_TIMEOUT_MS,
   RETRY_MS,
 } from '../../cluster/cluster-access.ts';
@@ -32,7 +32,7 @@ export async function changeVolume<Result>(
   request: ChangeRequest,
   attempt: (change: VolumeChange) => Promise<Result>,
 ): Promise<Result> {
-  const { volume, signal, discardsData = false, timeoutMs = OWNER_TIMEOUT_MS, retryOn = hadNoEffect } = request;
+  const { volume, signal, discardsData = false, timeoutMs = OWNER_TIMEOUT_MS, retryOn = mayRepeat } = request;
   const { clock } = cluster;
   const lookUp = typeof volume === 'string' ? () => cluster.find(volume) : volume;
   const first = request.first ?? (await lookUp());
@@ -47,7 +47,7 @@ export async function changeVolume<Result>(
         return await attempt(change);
       } catch (cause) {
         const error = ArchipelagoError.from(cause, 'changing a volume');
-        if (!retryOn(error)) throw cause;
+        if (!retryOn(error) || (cluster.isStranded && !isStale(error))) throw cause;
         if (isStale(error)) await cluster.barrier();
         if (discardsData && error.code !== 'unavailable' && change.wasOvertaken)
           throw isStale(error) ? overtakenError(first) : cause;

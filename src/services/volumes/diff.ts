@@ -56,7 +56,7 @@ async function diffVolume(
     query.cursor === undefined ? await firstCursor(cluster, from, to) : decodeCursor(query.cursor, from.id, to.id);
   const { root, sizeBytes, start } = cursor;
   const { blockSizeBytes } = to;
-  const page = await cluster.atNode(cluster.node, 'diff', {
+  const page = await cluster.atDataNode('diff', {
     from: from.root,
     to: root,
     sizeBytes,

@@ -1,7 +1,7 @@
 /** The handler for group snapshots. The node that receives the request is the coordinator. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, GROUP_LABEL, refuseProblem, volumeNameProblem } from '../../base/index.ts';
-import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { ArchipelagoError, GROUP_LABEL, hasReason, refuseProblem, volumeNameProblem } from '../../base/index.ts';
+import { type ClusterAccess, mayRepeat } from '../../cluster/cluster-access.ts';
 import { type Registry, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
 import { refuseBackupName } from './keeping.ts';
@@ -9,7 +9,11 @@ import { volumeView } from './views.ts';
 import { refuseAbandoned } from './volume-change.ts';
 
 /** Longer than for one volume, because each attempt opens and closes the volumes that have no owner. */
-export const GROUP_RETRY = { intervalMs: 250 };
+export const GROUP_RETRY = {
+  intervalMs: 250,
+  // Only the coordinator commits, so a step that a hung owner completes later has no effect.
+  retryOn: (error: ArchipelagoError) => mayRepeat(error) || hasReason(error.cause, 'hung-in-flight'),
+};
 /** The attempts that each node has coordinated. A simulation has several nodes in one process. */
 const attempts = new WeakMap<ClusterAccess, number>();
 

@@ -205,7 +205,7 @@ async function checkVolume(cluster: ClusterAccess, name: string, job: JobControl
   const { blocks, pages, problems } = await cluster.followOwner(
     () => cluster.find(`id:${record.id}`),
     (current) => checkAt(cluster.ownerOf(current)),
-    { retryOn: isStale },
+    { retryOn: (error) => isStale(error) || error.reason === 'hung' },
   );
   return { name: record.name, ok: problems.length === 0, blocks, pages, problems };
 }

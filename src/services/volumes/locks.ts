@@ -68,7 +68,7 @@ export function lockHandlers(cluster: ClusterAccess) {
           type: 'lock',
           id: change.record.id,
           node: self,
-          livenessEpoch: cluster.livenessEpoch(),
+          livenessEpoch: livenessEpochOf(cluster, self),
         }),
       ),
     unlockVolume: ({ name, body }, { signal }) =>
@@ -113,7 +113,10 @@ function usedOpenError({ name }: VolumeRecord, node: string): ArchipelagoError {
 }
 
 function livenessEpochOf(cluster: ClusterAccess, name: string): LivenessEpoch {
-  if (name === cluster.node) return cluster.livenessEpoch();
+  if (name === cluster.node) {
+    cluster.refuseIfHung();
+    return cluster.livenessEpoch();
+  }
   const node = cluster.registry.node(name);
   if (node === null) throw unknownNode(name);
   if (!node.alive)

@@ -1,5 +1,5 @@
 /** One attempt to change a volume, bound to the state that this node saw when it looked the volume up (ADR 36). */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, hasReason } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeMethods } from '../../cluster/protocol.ts';
 import type { Basis, BoundType, Command, CommandValues, NodeRecord, VolumeRecord } from '../../registry/index.ts';
@@ -55,8 +55,31 @@ export class VolumeChange {
     return cluster.atNode(node, method, request as never, undefined, this.signal).catch((error: unknown) => {
       // The request was withdrawn from the queue of the link.
       if (error === this.signal?.reason) refuseAbandoned(this.signal);
-      throw error;
+      if (!hasReason(error, 'hung-in-flight')) throw error;
+      return this.isVoid(method, node, request).then((isVoid) => {
+        throw isVoid ? lateRequestError(record, epoch) : error;
+      });
     });
+  }
+
+  /** Returns true if the registry proves that a request to a hung node has had no effect, and can never have one. */
+  private async isVoid(method: BoundMethod, node: string, request: object): Promise<boolean> {
+    const { cluster, record, revisions } = this;
+    const { registry } = cluster;
+    // Without a quorum, the outcome stays unknown.
+    const [barrier] = await Promise.allSettled([cluster.barrier()]);
+    const [before, receiver] = [this.nodes.get(node), registry.node(node)];
+    // The basis has the receiver only if that had a lease. With its end, the registry refuses the request.
+    const hasLeaseEnded = before?.alive && !(receiver?.alive && receiver.livenessEpoch === before.livenessEpoch);
+    const current = registry.recordById(record.id);
+    if (barrier.status === 'rejected' || !hasLeaseEnded || current === null) return false;
+    const { content, snapshots } = registry.revisionsOf(record.id);
+    if (content !== revisions.content) return false;
+    // A rename or a removal of the new snapshot would have advanced the revision.
+    if (method === 'snapshot')
+      return snapshots === revisions.snapshots && !registry.isTaken(Reflect.get(request, 'name'));
+    // The one new ownership is a takeover, or else this handover, whose repetition then moves nothing.
+    return method !== 'handOver' || current.epoch <= record.epoch + 1;
   }
 
   /** True if the local registry no longer has the state of the lookup. */

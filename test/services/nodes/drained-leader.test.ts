@@ -27,6 +27,7 @@ async function transfersWithin(seconds: number, b: object, c: object = {}, isDra
     raft: () => raft as never,
     links: () => links as never,
     isDrained: () => isDrained,
+    isHung: () => false,
     clock,
     log: silentLog,
   }).leaderChanged(true);
