@@ -1,23 +1,16 @@
 /** `archipelago gc …`: garbage collection of unreferenced objects in the store. */
 import { type Command, Option } from 'commander';
 import type { AdoptionView, GcView } from '../../api/admin.ts';
-import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, type Clock, pause, plural, retryUntil } from '../../base/index.ts';
-import { sheet, table } from '../../terminal/output.ts';
+import { plural } from '../../base/index.ts';
+import { printWaitNotice, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { displayTime } from '../../terminal/times.ts';
 import { keyReviewLines, unconfirmedUserLines } from './accounts/unconfirmed-users.ts';
+import { GcRun } from './gc-run.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 
-const POLL_MS = 200;
-/** A cycle outlasts an election and the restart of a node, and so does the wait for it. */
-const STATUS_RETRY = {
-  timeoutMs: 30_000,
-  intervalMs: 500,
-  retryOn: ({ code }: ArchipelagoError) => code === 'unavailable' || code === 'timeout',
-};
 const MAX_EQUAL_WARNINGS = 5;
 const DOUBTFUL_ADVICE =
   'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm --permanent`. ' +
@@ -53,13 +46,15 @@ export function addGcCommands(program: Command, session: CliSession): void {
     ],
     examples: ['gc run', 'gc run --now --json', 'gc run --no-wait'],
     async run({ options, api, clock, asJson }) {
+      const run = new GcRun({ api, clock, now: options.now, onWait: asJson ? () => undefined : printWaitNotice });
       if (!options.wait) {
-        const started = await api('collect', { query: { now: options.now } });
+        const started = await run.request();
         return { json: started, text: `Requested garbage collection cycle ${started.cycle}.` };
       }
+      const progress = progressOf('Collecting', clock, asJson ? 'none' : 'bar');
       const done = await interruptible('waiting for garbage collection', (signal) =>
-        waitForCycle(api, options.now, clock, asJson, signal),
-      );
+        run.complete(signal, (freedBytes) => progress.update(freedBytes, null)),
+      ).finally(() => progress.stop());
       return { json: done, text: `Freed ${freedText(done)}.` };
     },
   });
@@ -179,32 +174,6 @@ function warningRows(warnings: NonNullable<AdoptionView['warnings']>): string[][
     if (group.length > names.length) names.push(`(${group.length - names.length} more)`);
     return names.map((name) => [name, group[0]!.kind, '-', `kept: ${reason}`]);
   });
-}
-
-async function waitForCycle(
-  api: AdminRequest,
-  now: true | undefined,
-  clock: Clock,
-  quiet: boolean,
-  signal: AbortSignal,
-): Promise<NonNullable<GcView['last']>> {
-  const { cycle } = await api('collect', { query: { now } }, { signal });
-  const progress = progressOf('Collecting', clock, quiet ? 'none' : 'bar');
-  const readStatus = () => api('collectionStatus', {}, { signal });
-  try {
-    for (;;) {
-      signal.throwIfAborted();
-      const { running, last } = await retryUntil({ clock, signal, ...STATUS_RETRY }, readStatus);
-      if (last !== null && last.cycle >= cycle) {
-        if (last.error === null) return last;
-        throw ArchipelagoError.fromBody(last.error);
-      }
-      progress.update(running?.freedBytes ?? 0, null);
-      await pause(clock, POLL_MS);
-    }
-  } finally {
-    progress.stop();
-  }
 }
 
 function freedText({ freedBytes, freedObjects }: { freedBytes: number; freedObjects: number }): string {

@@ -2,6 +2,7 @@
 
 import { ArchipelagoError, type Clock, type LivenessEpoch, type Log } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
+import type { HangWatch } from '../../cluster/leases/hang-watch.ts';
 import type { Propose } from '../../cluster/proposing.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -22,6 +23,7 @@ export interface GcWorkerOptions {
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
+  readonly hang?: Pick<HangWatch, 'guard'>;
   readonly links: () => Pick<ClusterLinks, 'call'>;
   readonly propose: Propose;
   readonly jobs: Pick<JobTable, 'add'>;

@@ -6,7 +6,14 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GcView } from '../../api/gc.ts';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, abbreviate, type Timer } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type ErrorBody,
+  hasReason,
+  type LivenessEpoch,
+  type Timer,
+} from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
@@ -21,6 +28,10 @@ const POSITION_MS = 5000;
 const SPACE_CHECK_MS = 30_000;
 /** The store is low on space if less than this share of it is free. */
 const LOW_SPACE = 0.05;
+/** The delay before the retry of an interrupted cycle doubles up to this limit. */
+const MAX_RETRY_MS = 30_000;
+/** A start of the data process that takes longer counts as the failure of a cycle. */
+const MAX_START_MS = 30_000;
 /** Keeps the error of a cycle within the size of a registry command. */
 const MAX_MESSAGE_LENGTH = 4000;
 
@@ -46,6 +57,8 @@ export class GcWorker implements LeaderWorker {
   private urgent = false;
   private timer: Timer | null = null;
   private dueMs = Number.POSITIVE_INFINITY;
+  /** The consecutive cycles that have ended without a result from the index process, and when the first began. */
+  private interruptions: { readonly count: number; readonly sinceMs: number } | null = null;
 
   constructor(options: GcWorkerOptions) {
     this.options = options;
@@ -56,6 +69,9 @@ export class GcWorker implements LeaderWorker {
     this.tenure = tenure;
     onAbort(tenure.signal, () => this.suspend());
     this.plan();
+    const { registry, config } = this.options;
+    // The previous leader may have recorded the end of its process, and then lost the leadership before its retry.
+    if (registry.collection().last?.error?.code === 'timeout' && config.gc.intervalMs > 0) this.wake(SOON_MS);
     this.watchSpace();
   }
 
@@ -80,6 +96,7 @@ export class GcWorker implements LeaderWorker {
     this.baseline.invalidate();
     this.skipped = null;
     this.urgent = false;
+    this.interruptions = null;
     this.cycle?.cancel(leadershipLost(this.options.node));
   }
 
@@ -160,10 +177,10 @@ export class GcWorker implements LeaderWorker {
     this.baseline.beginScan();
     const { clock } = this.options;
     const startedMs = clock.nowMs();
-    let isRecorded = false;
+    let hasResult = false;
     const cycle = startJob('gc', null, async (job) => {
       const { error, ...result } = await this.runCycle(job);
-      isRecorded = true;
+      hasResult = true;
       if (error !== null) throw job.signal.reason ?? ArchipelagoError.fromBody(error);
       tenure.succeeded();
       return result;
@@ -172,26 +189,22 @@ export class GcWorker implements LeaderWorker {
     const id = this.options.jobs.add(cycle, { caller: null, role: 'operator' });
     await tenure.track(cycle.result).catch((error: unknown) => {
       if (!cycle.signal.aborted) tenure.failed(error);
-      if (!isRecorded && error !== cycle.signal.reason)
+      if (!hasResult && error !== cycle.signal.reason)
         this.options.log.warn({ job: id, error: String(error) }, 'a GC cycle failed; another one will follow');
     });
     this.cycle = null;
     this.restUntilMs = clock.nowMs() + (clock.nowMs() - startedMs) * REST_FACTOR;
     if (!this.tenure?.isActive) return;
     this.plan();
-    if (!isRecorded) this.wake(SOON_MS);
+    const { count = 0, sinceMs = startedMs } = this.interruptions ?? {};
+    this.interruptions = hasResult ? null : { count: count + 1, sinceMs };
+    if (!hasResult) this.wake(Math.min(SOON_MS * 2 ** count, MAX_RETRY_MS));
   }
 
   private async runCycle(job: JobControl) {
-    const { node, propose, livenessEpoch: current } = this.options;
-    const livenessEpoch = current();
-    if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is starting');
-    const begun: GcCycleStart = await propose<'beginCollection'>({
-      type: 'beginCollection',
-      node,
-      livenessEpoch,
-      startedAt: this.now(),
-    });
+    const livenessEpoch = this.options.livenessEpoch();
+    if (livenessEpoch === null) throw await this.failWithoutProcess();
+    const begun = await this.begin(livenessEpoch);
     const counts = await this.requestCheckpoints();
     const { freedObjects, freedBytes, seen, error } = await this.collect(begun, job);
     // A resumed scan has swept the first part of the store with older marks.
@@ -200,20 +213,48 @@ export class GcWorker implements LeaderWorker {
     const { cycle } = begun;
     const recorded = error !== null && job.signal.aborted ? job.signal.reason.toBody() : error;
     // The next cycle records the end of one that a deposed leader has stopped.
-    if (this.tenure?.isActive)
-      await propose<'finishCollection'>({
-        type: 'finishCollection',
-        cycle,
-        finishedAt: this.now(),
-        freedObjects,
-        freedBytes,
-        error: recorded && { ...recorded, message: abbreviate(recorded.message, MAX_MESSAGE_LENGTH) },
-      });
+    if (this.tenure?.isActive) await this.finish(cycle, recorded, { freedObjects, freedBytes });
     return { cycle, freedObjects, freedBytes, error };
   }
 
+  private begin(livenessEpoch: LivenessEpoch): Promise<GcCycleStart> {
+    const { node, propose } = this.options;
+    return propose<'beginCollection'>({ type: 'beginCollection', node, livenessEpoch, startedAt: this.now() });
+  }
+
+  private finish(cycle: number, error: ErrorBody | null, freed = { freedObjects: 0, freedBytes: 0 }) {
+    return this.options.propose<'finishCollection'>({
+      type: 'finishCollection',
+      cycle,
+      finishedAt: this.now(),
+      ...freed,
+      error: error && { ...error, message: abbreviate(error.message, MAX_MESSAGE_LENGTH) },
+    });
+  }
+
+  /** Returns the error of a cycle that has no data process. It is recorded once the start is overdue. */
+  private async failWithoutProcess(): Promise<ArchipelagoError> {
+    const { node, registry, clock } = this.options;
+    const record = registry.node(node);
+    const waitedMs = clock.nowMs() - (this.interruptions?.sinceMs ?? clock.nowMs());
+    if (record === null || waitedMs < MAX_START_MS)
+      return new ArchipelagoError('unavailable', 'the data process is starting');
+    const error = new ArchipelagoError('unavailable', `the data process of node ${node} does not complete its start`, {
+      hint: 'see `archipelago health`, and the log of the node',
+    });
+    await this.finish((await this.begin(record.livenessEpoch)).cycle, error.toBody());
+    return error;
+  }
+
+  /** A cycle that has saved a new position has not failed: the next attempt continues it. */
+  private async recordInterruption(begun: GcCycleStart, error: unknown): Promise<void> {
+    const { running } = this.options.registry.collection();
+    if (this.tenure?.isActive && running?.cycle === begun.cycle && isDeepStrictEqual(running.position, begun.position))
+      await this.finish(begun.cycle, ArchipelagoError.from(error, 'a GC cycle').toBody());
+  }
+
   private async collect(begun: GcCycleStart, job: JobControl): Promise<GcResult> {
-    const { request, clock, propose } = this.options;
+    const { request, clock, propose, hang } = this.options;
     const { signal } = job;
     if (signal.aborted) return { freedObjects: 0, freedBytes: 0, seen: 0, error: signal.reason.toBody() };
     const ended = new AbortController();
@@ -241,9 +282,14 @@ export class GcWorker implements LeaderWorker {
       );
     });
     try {
-      const result = await request('collect', begun);
+      const result = await (hang?.guard(() => request('collect', begun)) ?? request('collect', begun));
       job.progress = { done: result.seen, total: null, unit: 'objects' };
       return result;
+    } catch (error) {
+      // A process that resumes would continue the cycle, and refuse the next one.
+      if (hasReason(error, 'hung-in-flight')) stop();
+      await this.recordInterruption(begun, signal.reason ?? error);
+      throw error;
     } finally {
       ended.abort();
       signal.removeEventListener('abort', stop);

@@ -31,7 +31,7 @@ class ScheduledNode {
   checkpoints: () => Promise<unknown> = async () => undefined;
   /** The ids of volumes that were stored without a GC scope. Their removal needs a full scan. */
   readonly unscoped = ['old1', 'old2'].map((name) => this.story.create(name).id);
-  private alive = true;
+  alive = true;
 
   constructor(intervalMs = INTERVAL_MS) {
     this.story.startNode('a');
@@ -155,14 +155,52 @@ it('a deposed leader stops its cycle without recording its end, and the next lea
   expect(node.record).toMatchObject({ running: null, last: { cycle: 2, freedObjects: 3 } });
 });
 
-it('a cycle whose data process has died is retried soon', async () => {
+it('a cycle whose data process has died is recorded as failed, and retried with a backoff', async () => {
   const node = new ScheduledNode();
   node.workers.leaderChanged(true);
   await node.pass(INTERVAL_MS);
   node.cycles[0]?.reject(new ArchipelagoError('timeout', 'the other process has ended'));
   await node.pass(0);
-  expect(node.record.last).toBeNull();
+  expect(node.record).toMatchObject({ running: null, last: { cycle: 1, error: { code: 'timeout' } } });
   expect(await node.pass(4000)).toBe(2);
+  node.cycles[1]?.reject(new ArchipelagoError('unavailable', 'the index process has not started: wrong key'));
+  await node.pass(0);
+  expect(node.record.last).toMatchObject({ cycle: 2, error: { message: expect.stringContaining('wrong key') } });
+  expect([await node.pass(4000), await node.pass(4000)]).toEqual([2, 3]);
+});
+
+it('an interrupted cycle keeps its position while its attempts make progress', async () => {
+  const node = newLeader();
+  const interrupt = async () => {
+    node.cycles.at(-1)!.reject(new ArchipelagoError('timeout', 'the other process has ended'));
+    await node.pass(0);
+  };
+  await node.pass(INTERVAL_MS);
+  node.story.do({ type: 'advanceCollection', cycle: 1, position: { kind: 'page', cursor: 0 } });
+  await interrupt();
+  expect(node.record).toMatchObject({ running: { cycle: 1, position: { cursor: 0 } }, last: null });
+  await node.pass(4000);
+  await interrupt();
+  expect(node.record).toMatchObject({ running: null, last: { cycle: 1, error: { code: 'timeout' } } });
+});
+
+it('a new leader repeats a cycle whose process has ended', async () => {
+  const node = newLeader();
+  await node.pass(INTERVAL_MS);
+  node.cycles[0]!.reject(new ArchipelagoError('timeout', 'the data process is hung'));
+  await node.pass(0);
+  for (const isLeader of [false, true]) node.workers.leaderChanged(isLeader);
+  expect(await node.pass(4000)).toBe(2);
+});
+
+it('records a failure if the data process does not start', async () => {
+  const node = newLeader();
+  node.alive = false;
+  await node.pass(INTERVAL_MS);
+  for (const _ of [1, 2]) await node.pass(10_000);
+  expect(node.record.last).toBeNull();
+  await node.pass(30_000);
+  expect(node.record.last?.error?.message).toContain('does not complete its start');
 });
 
 it('records why a cycle ended early', async () => {
