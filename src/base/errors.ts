@@ -59,7 +59,7 @@ export interface ErrorBody {
 const REASONS = [
   'account-overload',
   'backing-file',
-  // A data process is hung. The request had no effect, or is idempotent.
+  // A process is hung. Between nodes, it also means that the request had no effect, or is idempotent.
   'hung',
   // A data process has hung during a request that must not be repeated blindly.
   'hung-in-flight',
@@ -70,7 +70,7 @@ const REASONS = [
 
 type ErrorReason = (typeof REASONS)[number];
 
-/** The form of an error in the response to an internal call. Stored records and the admin API have no reason. */
+/** The form of an error in the response to an internal call. Stored records and HTTP errors have no reason. */
 export interface ErrorResponse extends ErrorBody {
   reason?: string;
 }

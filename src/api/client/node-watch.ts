@@ -52,5 +52,5 @@ function unresponsiveError(address: string, isChange: boolean): ArchipelagoError
   const message = `the node at ${address} has not responded for ${(FAILURE_TICKS * TICK_MS) / 1000} s`;
   const remedy = 'use another node, or restart this one';
   const hint = isChange ? `the outcome is unknown, so check whether the change took effect; ${remedy}` : remedy;
-  return new ArchipelagoError('timeout', message, { hint });
+  return new ArchipelagoError('timeout', message, { hint, reason: 'hung' });
 }

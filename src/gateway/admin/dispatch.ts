@@ -85,7 +85,7 @@ export class Dispatcher {
     // The client must learn this at once: the job cleans up only after the client has stopped its I/O.
     onAbort(job.signal, () => {
       if (job.signal.reason.code === 'cancelled' || job.signal.reason.reason === 'hung')
-        response.end(`${JSON.stringify({ error: redact(job.signal.reason.toBody()) })}\n`);
+        response.end(`${JSON.stringify({ error: redact(job.signal.reason.toResponse()) })}\n`);
     });
     await job.result.catch((err: unknown) => {
       if (err !== job.signal.reason) this.logFailure(err, id, context);

@@ -106,16 +106,21 @@ function openSnapshot(volume: string, client: AdminClient): Promise<AdminStream<
 
 /**
  * Lists the export of a snapshot as a job. The export needs nothing else from the session, so only a cancellation
- * stops it: a front keeps its NBD connection across a restart of the node.
+ * or a hung node stops it: a front keeps its NBD connection across a restart of the node.
  */
 async function openJob(snapshot: VolumeView, client: AdminClient): Promise<TransferSession<VolumeView>> {
-  // The export can do without the job, and its next request reports an outage.
-  const session = await client.open('beginExport', { body: { volume: snapshot.name } }).catch(() => null);
+  const session = await client.open('beginExport', { body: { volume: snapshot.name } }).catch(async (error) => {
+    // The export can do without the job, but not without the node's data process.
+    await client.checkReady().catch(() => Promise.reject(error));
+    return null;
+  });
   if (session === null)
     return { value: snapshot, jobId: null, lost: new AbortController().signal, close: () => undefined };
   const cancelled = new AbortController();
   const { lost } = session;
-  onAbort(lost, () => lost.reason.code === 'cancelled' && cancelled.abort(lost.reason));
+  onAbort(lost, () => {
+    if (lost.reason.code === 'cancelled' || lost.reason.reason === 'hung') cancelled.abort(lost.reason);
+  });
   return { ...session, value: snapshot, lost: cancelled.signal };
 }
 
@@ -151,7 +156,7 @@ async function copyOut(
     progress.update(copied.doneBytes, copied.totalBytes);
     job.update(copied);
   };
-  const source = { ...nbdSource(await NbdClient.connect(uri)), dataBytes };
+  const source = { ...nbdSource(await NbdClient.connect(uri, { signal })), dataBytes };
   try {
     const sink = await openDestination({ ...request, sizeBytes: from.size, clock });
     try {

@@ -107,7 +107,7 @@ async function copyInto(
     await source.copyTo(uri, { signal, onProgress }).finally(() => progress.stop());
     return source.sizeBytes;
   }
-  const target = await NbdClient.connect(uri);
+  const target = await NbdClient.connect(uri, { signal });
   try {
     const options: CopyOptions = {
       source,
