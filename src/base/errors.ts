@@ -56,11 +56,21 @@ export interface ErrorBody {
 }
 
 /** The causes that a caller must distinguish from others with the same code. No decision may depend on a message. */
-const REASONS = ['account-overload', 'backing-file', 'name-reserved', 'no-node', 'volume-removed'] as const;
+const REASONS = [
+  'account-overload',
+  'backing-file',
+  // A process is hung. Between nodes, it also means that the request had no effect, or is idempotent.
+  'hung',
+  // A data process has hung during a request that must not be repeated blindly.
+  'hung-in-flight',
+  'name-reserved',
+  'no-node',
+  'volume-removed',
+] as const;
 
 type ErrorReason = (typeof REASONS)[number];
 
-/** The form of an error in the response to an internal call. Stored records and the admin API have no reason. */
+/** The form of an error in the response to an internal call. Stored records and HTTP errors have no reason. */
 export interface ErrorResponse extends ErrorBody {
   reason?: string;
 }

@@ -1,6 +1,6 @@
 /** Locates the node that a command connects to. */
 
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { type Dirent, existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import {
@@ -15,6 +15,7 @@ import {
   startHint,
 } from '../../base/index.ts';
 import { AdminClient } from './client.ts';
+import type { NodeWatch } from './node-watch.ts';
 import { remoteEndpoint } from './remote.ts';
 
 /** A node that does not respond in time is skipped. On a busy host, all nodes may miss the first timeout. */
@@ -81,22 +82,47 @@ export function refuseRemote(
   throw new ArchipelagoError('invalid-argument', message, { hint: remedy });
 }
 
-export async function connect(options: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
+interface ConnectOptions extends LocateOptions, NodeWatch {
+  /** The request changes the state of the node that receives it, so a lapse of its lease must not select another. */
+  readonly actsOnNode?: boolean | undefined;
+}
+
+export async function connect(options: ConnectOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
   if (isRemote(options, context)) return connectRemote(options, clock, context);
   const candidates = locate(options, context);
-  const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
+  const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock, {}, options));
   // With a single candidate, the error of the real request is more informative than a probe.
   if (clients.length === 1) return clients[0]!;
-  for (const timeoutMs of PROBE_TIMEOUTS_MS)
-    for (const client of clients) if (await client.isAlive(timeoutMs)) return client;
+  for (const timeoutMs of PROBE_TIMEOUTS_MS) {
+    const client = await choose(clients, timeoutMs, options.actsOnNode === true);
+    if (client !== null) return client;
+  }
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
   throw new ArchipelagoError('unavailable', `no node responds; tried ${tried}`, {
     hint: startHint(context.host ?? null),
   });
 }
 
-async function connectRemote({ node }: LocateOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
-  const client = new AdminClient(remoteEndpoint(context.env, clock, context.warn ?? (() => undefined)), clock);
+/** Returns the first node that is ready, or else the first that responds: some commands need no lease or quorum. */
+async function choose(clients: readonly AdminClient[], timeoutMs: number, takesAny: boolean) {
+  let responsive: AdminClient | null = null;
+  for (const client of clients) {
+    const error = await client.checkReady({ timeoutMs }).then(
+      () => null,
+      (thrown: ArchipelagoError) => thrown,
+    );
+    if (error === null) return client;
+    if (error.code === 'timeout' || responsive !== null || !(await client.isAlive(timeoutMs))) continue;
+    if (takesAny) return client;
+    responsive = client;
+  }
+  return responsive;
+}
+
+async function connectRemote(options: ConnectOptions, clock: Clock, context: LocateContext): Promise<AdminClient> {
+  const { node } = options;
+  const endpoint = remoteEndpoint(context.env, clock, context.warn ?? (() => undefined));
+  const client = new AdminClient(endpoint, clock, {}, options);
   if (node === undefined) return client;
   // Locks and opens apply to the node that receives the request, so --node must never be ignored.
   const { name } = await client.request('identity');
@@ -128,16 +154,32 @@ function findCandidates({ socket, node }: LocateOptions, context: LocateContext)
   for (const directory of directories) {
     const nodes = nodesIn(directory, host);
     if (nodes.length > 0) return node === undefined ? nodes : findNode(node, directory, host);
+    // The next directory has another cluster, whose volumes may have the same names.
+    if (hasCluster(directory)) throw stoppedClusterError(directory);
   }
   const places = directories.map((directory, index) => (index === 0 ? `./${DEFAULT_DIRECTORY}` : directory));
-  const hasStoppedCluster = directories.some((directory) => existsSync(join(directory, 'archipelago.json')));
   throw new ArchipelagoError('unavailable', `found no running node in ${places.join(', ')}`, {
     hint: `${startHint(host)}, or name the socket of a node with --socket`,
-    reason: hasStoppedCluster ? undefined : 'no-node',
+    reason: 'no-node',
   });
 }
 
-/** Returns the directories in which commands search for nodes, in order. */
+/** True if a cluster or a node was set up in the directory, whether or not it runs. */
+function hasCluster(directory: string): boolean {
+  const isNode = (name: string) =>
+    existsSync(join(directory, name, 'node.toml')) && !existsSync(join(directory, name, 'removed'));
+  return listing(directory).some(({ name }) => name === 'archipelago.json' || isNode(name));
+}
+
+function stoppedClusterError(directory: string): ArchipelagoError {
+  const isFromUp = existsSync(join(directory, 'archipelago.json'));
+  const start = isFromUp ? `start it with \`archipelago up --data ${directory}\`` : 'start one of its nodes';
+  return new ArchipelagoError('unavailable', `found no running node in ${directory}: its cluster is stopped`, {
+    hint: `${start}, or name the socket of another cluster's node with --socket`,
+  });
+}
+
+/** Returns the directories in which commands search for nodes, in order. The first that has a cluster decides. */
 export function dataDirectories({ env, cwd, host }: LocateContext): string[] {
   return [join(cwd, DEFAULT_DIRECTORY), env['ARCHIPELAGO_RUN_DIR'] || SYSTEM_DIRECTORY, ...(host ? [host.data] : [])];
 }
@@ -214,14 +256,6 @@ function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] 
 
 /** A node's socket is either in the directory itself or in a subdirectory with the node's name. */
 function socketsIn(directory: string): Candidate[] {
-  const listing = (path: string) => {
-    try {
-      return readdirSync(path, { withFileTypes: true });
-    } catch {
-      // The directory is missing or unreadable, so it has no usable node.
-      return [];
-    }
-  };
   const entries = listing(directory);
   if (entries.some((entry) => entry.name === 'admin.sock'))
     return [{ name: null, socketPath: join(directory, 'admin.sock') }];
@@ -232,4 +266,13 @@ function socketsIn(directory: string): Candidate[] {
         listing(join(directory, entry.name)).some((inner) => inner.isSocket() && inner.name === 'admin.sock'),
     )
     .map(({ name }) => ({ name, socketPath: join(directory, name, 'admin.sock') }));
+}
+
+function listing(directory: string): Dirent[] {
+  try {
+    return readdirSync(directory, { withFileTypes: true });
+  } catch {
+    // The directory is missing or unreadable, so it has no usable node.
+    return [];
+  }
 }

@@ -177,6 +177,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     request: channel.request,
     launchIndex: (env) => home.expectInPlace().then(() => launchIndex({ config, store, clock: systemClock, log }, env)),
     livenessEpoch: () => data().notices.livenessEpoch,
+    level: () => data().notices.level,
     isOnDamageRecord: (block) => data().notices.isOnDamageRecord(block),
     takeovers,
     bootId: journalBootId(config, bootId),
@@ -268,6 +269,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   refuseStartBelowFloor(table.level);
   const { notices, servers, kept, routes } = data();
   data().healings.setStamp(table.cacheStamp);
+  data().healings.replaceDamaged(table.damagedBlocks ?? []);
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();
