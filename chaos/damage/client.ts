@@ -152,7 +152,9 @@ export class Client {
   async cloneFromObject(name: string, value: number): Promise<void> {
     await this.upload(name, value);
     await this.cluster.until(
-      this.admin.request('cloneFile', { body: { file: `/${ACCOUNT}/${CONTAINER}/${name}`, name, format: 'raw' } }),
+      this.admin.request('cloneFile', {
+        body: { file: `/${ACCOUNT}/${CONTAINER}/${name}`, name, account: ACCOUNT, format: 'raw' },
+      }),
     );
     const sectors = new Map([0, SECTOR_BYTES].map((offset) => [offset, [value]]));
     this.contents.disks.set(name, { sizeBytes: 2 * SECTOR_BYTES, sectors });

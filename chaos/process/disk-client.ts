@@ -103,6 +103,7 @@ export class DiskClient {
       await this.admin('POST', '/v1/files/clone?ifMissing=true', {
         name,
         size,
+        account: ACCOUNT,
         file: `/${ACCOUNT}/${pathOf(source)}`,
       });
     this.add('disk', name, Buffer.concat([content], size));

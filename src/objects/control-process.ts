@@ -41,7 +41,6 @@ export { IndexRequests } from './index-requests.ts';
 export { decodeLifecycle } from './lifecycle/rules.ts';
 export { lookUpPublicAccess } from './operations/bucket-access.ts';
 export { parseStoredPolicy } from './operations/policy-lookups.ts';
-export { isExposed } from './operations/sharing.ts';
 export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export { CANNED_ACL_HEADER } from './policy/canned-acls.ts';
 export { NO_INDEX_REPORT } from './repair/findings.ts';

@@ -62,7 +62,7 @@ requireTools(['python3'])('integrations', () => {
       .volume!;
 
   it.each([
-    ['private', { origin: PRIVATE }, { [ACCOUNT]: 'demo' }],
+    ['private', { origin: PRIVATE }, {}],
     ['packed', { origin: PACKED, account: 'other' }, { [ACCOUNT]: 'other' }],
     ['public', { origin: PUBLIC, labels: 'a=b=c; id=é x,constructor=,' }, { a: 'b=c', id: 'é x', constructor: '' }],
   ])('clone a %s object, with its account and labels, and accept a retry', async (name, parameters, labels) => {
@@ -173,11 +173,11 @@ requireTools(['python3'])('integrations', () => {
       runToEnd(join(import.meta.dirname, '../../bin/vlmc.js'), ['create', ...words], {
         environment: { ARCHIPELAGO_SOCKET: socket() },
       });
-    expect((await create('vlmc-1', '--snap', PACKED)).stderr).toBe(
-      'vlmc-1 belongs to account demo, as its object does\n',
-    );
+    expect((await create('vlmc-1', '--snap', PACKED)).stderr).toBe('');
+    expect((await info('vlmc-1')).labels).toEqual({});
     expect(await hasImage('vlmc-1')).toBe(true);
-    expect((await create('vlmc-2', '--snap', PUBLIC, '--size', '8')).stderr).toContain('belongs to no account');
+    expect((await create('vlmc-2', '--snap', PUBLIC, '--size', '8', '--account', 'demo')).status).toBe(0);
+    expect((await info('vlmc-2')).labels).toEqual({ [ACCOUNT]: 'demo' });
     expect((await create('vlmc-2', '--snap', PUBLIC)).status).toBe(255);
   });
 

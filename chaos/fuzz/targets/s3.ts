@@ -18,7 +18,7 @@ import { parseXml, type XmlElement } from '../../../src/gateway/s3/xml-input.ts'
 import { DECLARATION, renderXml, type XmlTree } from '../../../src/gateway/s3/xml-output.ts';
 import { adaptPolicy } from '../../../src/objects/backup/policies.ts';
 import { parsePolicy } from '../../../src/objects/policy/parse.ts';
-import { hasStatement, isPublicPolicy, readersOf } from '../../../src/objects/policy/policy.ts';
+import { hasStatement, isPublicPolicy } from '../../../src/objects/policy/policy.ts';
 import type { Mutator } from '../mutator.ts';
 import { checkStream, mustSucceed } from '../oracle.ts';
 
@@ -133,7 +133,6 @@ export function fuzzPolicy(mutator: Mutator): void {
     }
     assert.notEqual(narrowed, null, 'a restore can compare valid policies');
     isPublicPolicy(policy);
-    readersOf(policy, 'bucket', name);
     adaptPolicy(text, 'bucket', 'restored', () => mutator.chance(0.5));
   });
 }

@@ -270,7 +270,7 @@ export const volumeOperations = {
         account: accountName(z)
           .nullable()
           .optional()
-          .describe("default: the object's account, unless other accounts may read it; null: none"),
+          .describe("the account that may read the volume's snapshots as objects; default or null: none"),
         format: z
           .enum(['auto', ...CLONE_FORMATS])
           .default('auto')

@@ -15,7 +15,7 @@ import { isInRange } from './sizes.ts';
 export interface NewClone {
   readonly name: string;
   readonly size: number;
-  /** If undefined, the clone inherits the account of its source. */
+  /** If undefined, the clone of a snapshot or volume inherits its account, and that of an object has none. */
   readonly account: string | undefined;
 }
 

@@ -36,7 +36,7 @@ export const GANETI_PATHS = {
 };
 
 /** The provider's parameters.list: one parameter name and description per line. */
-const PARAMETERS = `account The account that may download the disk's snapshots; by default that of the origin
+const PARAMETERS = `account The account that may download the disk's snapshots; a snapshot's clone inherits it
 bandwidth The limit on bytes read and written per second, such as 100M; 0 removes it
 burst How much unused allowance of its limits the disk may save, such as 30s
 iops The limit on requests per second; 0 removes it

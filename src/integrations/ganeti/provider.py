@@ -623,7 +623,6 @@ def make(name, size):
         else:
             made = ask_value("POST", "/v1/snapshots/%s/clone?ifMissing=true" % encoded(origin), body)
         for warning in made.get("warnings", []):
-            warning = warning.replace("; --account ", "; the parameter `account` ")
             print("archipelago: create: warning: %s" % warning, file=sys.stderr)
         if made.get("accountInherited"):
             print("archipelago: create: disk %s belongs to account %s, as its origin does" % (disk(), made["account"]), file=sys.stderr)

@@ -36,7 +36,7 @@ const COMMANDS: Readonly<Record<string, readonly [help: string, ...Argument[]]>>
       '--format',
       { choices: ['auto', 'raw'], help: "raw: use an object's bytes unchanged; default: detect the format" },
     ],
-    ['--account', { help: "the account that may download the volume's snapshots; by default that of --snap" }],
+    ['--account', { help: "the account that may download the volume's snapshots; a snapshot's clone inherits it" }],
     ...VERSION_0,
     DEVICE,
   ],

@@ -40,10 +40,9 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       return api('createVolume', { body: body as typeof body & { size: number } });
     };
     const created = await withFailureMessage('creation', create());
-    const source = created.originId === null ? 'object' : 'snapshot';
-    if (created.accountInherited) warn(`${name} belongs to account ${created.account}, as its ${source} does\n`);
+    if (created.accountInherited) warn(`${name} belongs to account ${created.account}, as its snapshot does\n`);
     // Clones of snapshots keep the original's empty standard error.
-    if (source === 'object') for (const warning of created.warnings ?? []) warn(`warning: ${visible(warning)}\n`);
+    if (created.originId === null) for (const warning of created.warnings ?? []) warn(`warning: ${visible(warning)}\n`);
     return '';
   },
 

@@ -1,10 +1,8 @@
 /** Container ACLs and temporary URL keys. They are stored as metadata, with the names and syntax of Swift's headers. */
 
-import { aclOf } from '../core/headers.ts';
 import type { Identity } from '../core/identity.ts';
 import type { AccessKind, Headers } from '../core/records.ts';
 import { GROUP_HEADER } from '../sharing/grants.ts';
-import type { UserRecord } from './authentication.ts';
 
 export const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
 /** The metadata that only owners may read. */
@@ -38,25 +36,6 @@ export const namesAnyAccount = (entry: string): boolean => entry.startsWith('*:'
 
 /** Whether an entry is about anonymous clients or about all accounts. */
 export const isPublicEntry = (entry: string): boolean => entry.startsWith('.r') || namesAnyAccount(entry);
-
-/**
- * Whether a container's read ACL admits a client outside `account`, now or after an account is created. Operators may
- * read everything, and do not count.
- */
-export function isReadableByOthers(
-  headers: Headers,
-  account: string,
-  users: readonly Pick<UserRecord, 'account' | 'name' | 'role'>[],
-): boolean {
-  const entries = aclOf(headers, 'read');
-  if (opensToAnyReferrer(entries)) return true;
-  return entries.some((entry) => {
-    const [named = '', name = '*'] = entry.split(':');
-    if (named === '' || named.startsWith('.') || named === account) return false;
-    const matching = users.filter((user) => user.account === named && (name === '*' || user.name === name));
-    return matching.length === 0 || matching.some(({ role }) => role !== 'operator');
-  });
-}
 
 /** An entry is `ACCOUNT`, or `ACCOUNT:USER` where either part may be `*`. No tenant can create a match of `*:USER`. */
 export function namesUser(entries: readonly string[], { account, user, addedByTenant }: Identity): boolean {

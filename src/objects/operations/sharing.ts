@@ -1,19 +1,15 @@
 /** Operations on shares and public links, and the listings of what is shared. */
 
 import { randomBytes } from 'node:crypto';
-import { isReadableByOthers } from '../auth/acl.ts';
-import type { UserRecord } from '../auth/authentication.ts';
-import type { IndexCaller, ListedContainer } from '../calls.ts';
+import type { ListedContainer } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Identity } from '../core/identity.ts';
-import type { ObjectKey } from '../core/keys.ts';
 import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
 import { MAX_NAME_BYTES } from '../core/records.ts';
 import { objectsIn } from '../packed-list.ts';
-import { ANYONE, readersOf } from '../policy/policy.ts';
 import { confinedBucket } from '../policy/restrictions.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
-import { type Access, accessOf, aclEntriesOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
+import { type Access, accessOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
 import { formatLink, type Link, parseLink } from '../sharing/links.ts';
 import { type ContainerContext, inPages, listOnly } from './containers.ts';
 import {
@@ -28,7 +24,6 @@ import {
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
 import type { ObjectContext } from './objects.ts';
-import { hasPolicy, parseStoredPolicy } from './policy-lookups.ts';
 import { countRequest } from './rate-limit.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -154,23 +149,4 @@ export async function listSharers(core: ObjectCore, identity: Identity, { marker
     next = page.next;
   }
   return found.slice(0, limit);
-}
-
-/** Whether a client outside the object's account may read it, by an ACL, a policy, a share or a public link. */
-export async function isExposed(
-  ask: IndexCaller,
-  key: ObjectKey,
-  users: readonly Pick<UserRecord, 'account' | 'name' | 'role'>[],
-): Promise<boolean> {
-  const plain = await ask('look', key);
-  const { account, container, sharing } = plain.container?.hasShares
-    ? await ask('lookShared', { ...key, reader: null })
-    : plain;
-  if (plain.object?.attributes?.isPublic || sharing?.folderLinks) return true;
-  if (container === null || sharing?.link || isReadableByOthers(container.headers, key.account, users)) return true;
-  const entries = [...aclEntriesOf(sharing?.share?.grants ?? [], account?.headers ?? {})];
-  const policy = hasPolicy(plain) ? await ask('configuration', { ...key, kind: 'policy' }) : null;
-  const readers = policy === null ? [] : readersOf(parseStoredPolicy(policy.text), key.container, key.name);
-  entries.push(...readers.map((reader) => (reader === ANYONE ? '.r:*' : reader)));
-  return isReadableByOthers({ 'x-container-read': entries.join(',') }, key.account, users);
 }

@@ -59,14 +59,6 @@ export const isSharingPolicy = ({ statements }: Policy, account: string): boolea
     (each) => each.effect === 'Allow' && concernsReading(each) && [...each.principals].some((name) => name !== account),
   );
 
-/** Returns the principals that an Allow lets read an object under some conditions. */
-export function readersOf({ statements }: Policy, container: string, name: string): string[] {
-  return statements
-    .filter(concernsReading)
-    .filter(({ effect, resources }) => effect === 'Allow' && resources.some((each) => each(`${container}/${name}`)))
-    .flatMap(({ principals }) => [...principals]);
-}
-
 interface GuardedName {
   readonly policy: Policy | undefined;
   readonly container: string;

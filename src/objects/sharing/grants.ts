@@ -132,14 +132,6 @@ export function accessOf(grants: readonly Grant[], audiences: readonly string[])
   return matching.length === 0 ? null : matching.some(({ access }) => access === 'write') ? 'write' : 'read';
 }
 
-/** Returns the entries of a container's read ACL that admit the same users. */
-export function aclEntriesOf(grants: readonly Grant[], ownerHeaders: Headers): string[] {
-  return grants.flatMap(({ audience }) => {
-    if (audience.startsWith('@')) return membersOf(ownerHeaders[GROUP_HEADER + audience.slice(1)] ?? '');
-    return !admitsUsers({ audience }) ? [] : audience === EVERY_USER ? '*:*' : audience;
-  });
-}
-
 export function audienceOf(text: string): string {
   const [, prefix = ''] = ENTRY.exec(text) ?? [];
   return text.slice(prefix.length);

@@ -1,7 +1,7 @@
 /**
  * The parts of volume operations that are reserved for admins. An account can download the snapshots of its volumes,
- * so a caller who chooses a volume's account can publish any data to any tenant. Snapshots and clones inherit the
- * account of their source, which moves no data between tenants.
+ * so a caller who chooses a volume's account can publish any data to any tenant. A snapshot and its clones inherit
+ * the account of their source, which moves no data between tenants. The clone of an object inherits none.
  */
 import type { AdminHandlers, Input, RequestContext } from '../../api/handlers.ts';
 import { requireRole } from '../../api/roles.ts';
@@ -53,7 +53,7 @@ export function guardAccounts<Handlers extends Guarded>(cluster: ClusterAccess, 
   return { ...handlers, ...guarded };
 }
 
-/** Declining the account of an object publishes nothing, so an operator may do that. */
+/** A null account publishes nothing, so an operator may pass that. */
 function checkNewVolume(
   { account, labels = {} }: Pick<Input<'cloneFile'>['body'], 'account' | 'labels'>,
   context: RequestContext,

@@ -12,7 +12,6 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { DiskRequest, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { formatByName } from '../../images/formats.ts';
-import { isExposed } from '../../objects/control-process.ts';
 import type { IndexCaller, ObjectKey } from '../../objects/index.ts';
 import { refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { authorizeOpenBucket } from './bucket-access.ts';
@@ -76,7 +75,8 @@ async function createClone(
   // The account may be created later, so an unknown name is not an error.
   if (body.account && !cluster.registry.users().some((user) => user.account === account))
     warnings.push(`account '${account}' has no user`);
-  return { ...view, account, accountInherited: account !== null && body.account === undefined, warnings };
+  const accountInherited = account !== null && body.account === undefined && source.origin !== null;
+  return { ...view, account, accountInherited, warnings };
 }
 
 /** A retry must not depend on the source, which may have changed. The registry must be up to date. */
@@ -129,7 +129,7 @@ async function cloneObject(
   { principal, warnings, job }: { principal: Principal; warnings: string[]; job: JobControl },
 ): Promise<VolumeRecord> {
   const { registry } = cluster;
-  const { file, name, size, format, labels = {} } = request;
+  const { file, name, size, format, account, labels = {} } = request;
   const createdAt = cluster.now();
   const key = parseObjectPath(file);
   await cluster.barrier();
@@ -150,8 +150,6 @@ async function cloneObject(
     );
   // Read after unpacking, which may take minutes.
   const { object } = await options.files('look', key);
-  let { account } = request;
-  if (account === undefined) account = (await isExposed(options.files, key, registry.users())) ? null : key.account;
   if (segmentBuckets !== null) {
     // The token may have been revoked, or the account may have been suspended or passed to another tenant.
     await cluster.barrier();
@@ -164,6 +162,7 @@ async function cloneObject(
     name,
     sizeBytes: size ?? minBytes,
     blockSizeBytes: disk.blockBytes,
+    // Never the object's account: the uploader of an image could download the snapshots of every VM that uses it.
     account: account ?? '',
     image: file,
     createdAt,
@@ -173,8 +172,6 @@ async function cloneObject(
       ? { type: 'cloneImageLabelled', ...fields, labels }
       : { type: 'cloneImage', ...fields },
   );
-  if (account === null && request.account === undefined)
-    warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(key.name));
   if (format === 'auto' && named !== 'raw' && (disk.segmentsBytes ?? object?.size) === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: it was cloned as a raw disk`);

@@ -38,7 +38,7 @@ requireTools(['nbdinfo'])('a damaged block', () => {
       (await listHeaders(context)).headers.filter(({ id, volume }) => volume === 'vm' && !seen.has(id) && seen.add(id));
     const body = randomBytes(5 * MIB);
     await request('PUT', 'image', { body });
-    await api('cloneFile', { body: { file: '/demo/box/image', name: 'vm' } });
+    await api('cloneFile', { body: { file: '/demo/box/image', name: 'vm', account: 'demo' } });
     await api('snapshotVolume', { name: 'vm', body: { name: 'before' } });
     await copySnapshot('early');
 

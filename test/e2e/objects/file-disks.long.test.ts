@@ -49,6 +49,7 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored object'
         'clone',
         'object:/demo/images/disk.raw',
         `vm${place}`,
+        '--account=demo',
       );
       expect(made).toMatchObject({ kind: 'volume', size: 22 * MIB + 1536, labels: { 'archipelago/account': 'demo' } });
     }

@@ -138,7 +138,8 @@ requireTools(GANETI_TOOLS)('the Ganeti guide', () => {
         await expectDisks(1, 1);
         expect(await hasImage('mail-root')).toBe(true);
         const { labels } = await cloud.volume('mail-root');
-        expect(labels).toMatchObject({ tier: 'gold', backup: 'daily', 'archipelago/account': 'demo' });
+        expect(labels).toMatchObject({ tier: 'gold', backup: 'daily' });
+        expect(labels).not.toHaveProperty(['archipelago/account']);
       });
 
       it('grows a disk', async () => {

@@ -27,8 +27,6 @@ daemonTest('a share holds at every node until it is revoked, and no later accoun
   const eve = await account('n3', 'third');
   const post = async (name: string, headers: Record<string, string>) =>
     expect((await anna.request('POST', `${BOX}/${name}?update`, headers)).status).toBe(202);
-  const cloneOwner = async (name: string, volume: string) =>
-    (await cluster.json<{ account: string | null }>('volume', 'clone', `object:/demo/box/${name}`, volume)).account;
   await anna.request('PUT', BOX);
   for (const name of ['a/x', 'ab', 'published']) await anna.request('PUT', `${BOX}/${name}`, {}, name);
 
@@ -47,8 +45,6 @@ daemonTest('a share holds at every node until it is revoked, and no later accoun
   const link = () => fetch(url.replace(anna.origin, eve.origin));
   expect(await (await link()).text()).toBe('published');
   await post('a', { 'x-object-sharing': 'read=other,third' });
-  const owners = [await cloneOwner('a/x', 'v1'), await cloneOwner('published', 'v2'), await cloneOwner('ab', 'v3')];
-  expect(owners).toEqual([null, null, 'demo']);
 
   await post('ab', { 'x-object-sharing': 'read=other:admin,other:later' });
   await cluster.json('account', 'create', 'other', '--user', 'later');

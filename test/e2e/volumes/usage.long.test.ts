@@ -153,7 +153,8 @@ describe('volume du', { timeout: 240_000 }, () => {
     const repeated = randomBytes(4 * MIB);
     for (const name of ['first', 'disk'])
       expect(await status('PUT', `box/${name}`, Buffer.concat([repeated, randomBytes(4 * MIB), repeated]))).toBe(201);
-    for (const name of ['vm1', 'vm2']) await cluster().json('volume', 'clone', 'object:/demo/box/disk', name);
+    for (const name of ['vm1', 'vm2'])
+      await cluster().json('volume', 'clone', 'object:/demo/box/disk', name, '--account=demo');
     await fill('vm1', 16 * KIB, 2 * MIB);
     await fill('vm2', 4 * MIB, 4 * MIB);
     await snapshot('vm2', 'monday');

@@ -6,7 +6,6 @@ import { S3Error } from '../../../src/gateway/s3/errors.ts';
 import { aclInDocument, aclInHeaders, renderAcl } from '../../../src/gateway/s3/grants.ts';
 import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
 import { xmlResponse } from '../../../src/gateway/s3/xml-output.ts';
-import { type IndexCaller, isExposed } from '../../../src/objects/index.ts';
 import { send } from '../swift/client.ts';
 import { raw, statusOf, store } from './access.ts';
 import { s3World } from './world.ts';
@@ -68,8 +67,6 @@ describe('a public object', () => {
     expect(await read()).toEqual([200, 200]);
     const { Grants } = await world.anna.send(new GetObjectAclCommand({ Bucket: 'bucket', Key: 'a' }));
     expect(Grants?.[0]).toEqual({ Grantee: { Type: 'Group', URI: ALL_USERS }, Permission: 'READ' });
-    const ask = ((name: 'look', request: never) => world.objects[name](request)) as IndexCaller;
-    expect(await isExposed(ask, { account: 'demo', container: 'bucket', name: 'a' }, [])).toBe(true);
     expect((await raw(world, 'anonymous', 'GET /bucket/a')).headers['x-content-type-options']).toBe('nosniff');
     expect(await statusOf(world, 'anonymous', 'GET /bucket/a?response-content-type=text/html')).toBe(400);
     for (const line of ['GET /bucket/a?acl', 'GET /bucket/a?tagging', 'GET /bucket/missing', 'DELETE /bucket/a'])

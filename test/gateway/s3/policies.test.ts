@@ -3,7 +3,6 @@
 import { createHmac } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
 import { configurationKey } from '../../../src/objects/core/keys.ts';
-import { type IndexCaller, isExposed } from '../../../src/objects/index.ts';
 import { type Request, send } from '../swift/client.ts';
 import { allow, deny, raw, setPolicy, statusOf, store, USERS } from './access.ts';
 import { type S3World, s3World } from './world.ts';
@@ -79,19 +78,6 @@ describe('a policy', () => {
     for (const user of ['demo:anna', 'demo:carl']) world.users.remove(user);
     for (const caller of ['bob', 'anonymous'] as const)
       expect(await statusOf(world, caller, 'GET /bucket/a')).toBe(403);
-  });
-
-  it.each([
-    [allow('*', 'GetObject', 'bucket/a'), true],
-    [allow(USERS.bob, 'Get*', 'bucket/*', { Bool: { 'aws:SecureTransport': true } }), true],
-    [allow(USERS.carl, '*'), false],
-    [allow('*', 'GetObject', 'bucket/b'), false],
-    [allow('*', 'PutObject'), false],
-  ])('%j exposes an object to other accounts: %s', async (statement, expected) => {
-    const world = await worldWith('a');
-    await setPolicy(world, statement);
-    const ask = ((name: 'look', request: never) => world.objects[name](request)) as IndexCaller;
-    expect(await isExposed(ask, { account: 'demo', container: 'bucket', name: 'a' }, [])).toBe(expected);
   });
 });
 

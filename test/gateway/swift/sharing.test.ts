@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import { Prng } from '../../../src/base/index.ts';
 import { listRows } from '../../../src/objects/core/listing.ts';
-import { isExposed, SHARING_LIMITS } from '../../../src/objects/index.ts';
+import { SHARING_LIMITS } from '../../../src/objects/index.ts';
 import { BOX, newSharers, type Sharers, type User } from './sharers.ts';
 
 const NAMES = ['a', 'a/x', 'a/secret/y', 'ab', 'a.b', 'z'];
@@ -253,20 +253,6 @@ describe('a share', () => {
       [201, 200],
       [201, 404],
     ]);
-  });
-
-  it('makes an image count as readable by others, like a link', async () => {
-    const world = await newSharers(NAMES);
-    const ask = ((name: 'look', request: never) => world.objects[name](request)) as Parameters<typeof isExposed>[0];
-    const exposed = (name: string) => isExposed(ask, { account: 'demo', container: 'box', name }, []);
-    await world.group('team', 'demo:carl');
-    await world.share('a', 'write=other');
-    await world.share('a/secret', 'read=demo:team,.none');
-    await world.share('ab', 'read=*');
-    await world.publish('z');
-    expect(await Promise.all(NAMES.map(exposed))).toEqual([true, true, false, true, false, true]);
-    await world.group('team', 'third:eve');
-    expect(await exposed('a/secret/y')).toBe(true);
   });
 });
 

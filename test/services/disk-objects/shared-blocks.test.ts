@@ -192,7 +192,7 @@ describe('with pieces', () => {
     await post('segments/part0?update', { 'x-object-sharing': 'read=other' });
     await putStatic(entries, 'images/disk', bob);
     await cloneAndCompare(TAIL);
-    expect(await clone()).toMatchObject({ account: 'demo' });
+    expect(await clone()).toMatchObject({ account: null });
     await post('segments/part0?update', { 'x-object-sharing': '' });
     await expect(clone()).rejects.toMatchObject({ message: expect.stringContaining('must not') });
   });

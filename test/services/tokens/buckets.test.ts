@@ -108,7 +108,7 @@ describe('cloning', () => {
   });
 
   it('never reaches the bucket `snapshots` through segments', async () => {
-    await clone(cluster.admin.request, { name: 'vm' });
+    await clone(cluster.admin.request, { name: 'vm', account: 'glance' });
     await cluster.snapshot('vm', 'monday');
     await put('images/disk', '', { 'x-object-manifest': 'snapshots/monday' });
     await clone(cluster.admin.request);

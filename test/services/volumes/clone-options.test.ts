@@ -81,7 +81,7 @@ it('sets labels and declines the account in the command that creates the clone',
   const created = await clone(request);
   expect(created).toMatchObject({ account: null, accountInherited: false, warnings: [] });
   expect([created.labels, cluster.calls.count('label')]).toEqual([{ tier: 'gold' }, 0]);
-  expect((await clone({ name: 'owned', labels: { tier: 'gold' } })).labels).toEqual({
+  expect((await clone({ name: 'owned', labels: { tier: 'gold' }, account: 'demo' })).labels).toEqual({
     tier: 'gold',
     [ACCOUNT_LABEL]: 'demo',
   });
@@ -93,7 +93,7 @@ it('sets labels and declines the account in the command that creates the clone',
 });
 
 it('gives the clone of a snapshot its labels, and the inherited or the named account', async () => {
-  await clone({ name: 'vm' });
+  await clone({ name: 'vm', account: 'demo' });
   await cluster.snapshot('vm', 'monday');
   const cloneSnapshot = (body: Input<'cloneSnapshot'>['body']) =>
     cluster.admin.request('cloneSnapshot', { name: 'monday', body });

@@ -23,41 +23,20 @@ beforeEach(async () => {
   );
 });
 
-it('a clone of an object inherits the account only if no other account may read the object', async () => {
-  const inheriting = [
-    '',
-    'demo',
-    'demo:carl,demo:*',
-    '.rlistings',
-    '.r:-bad.example',
-    '.r:*,.r:-*',
-    'ops',
-    'ops:*',
-    'other:root',
-  ];
-  const referrers = ['.r:*', '.r:.example.org', '.r:*,.r:-bad.example', '.r:-*,.r:good.example'];
-  const shared = [...referrers, 'other', 'demo,other:bob', 'other:*', '*:*', '*:root', 'future', 'ops:future', 'demo2'];
-  for (const [place, acl] of [...inheriting, ...shared].entries()) {
-    await setAcl({ 'x-container-read': acl, 'x-container-write': 'other' });
-    const { account, accountInherited, warnings } = await cluster.admin.request('cloneFile', {
-      body: {
-        file: IMAGE,
-        name: `vm${place}`,
-      },
-    });
-    expect([account, accountInherited, warnings, cluster.registry.byName(`vm${place}`)?.labels], acl).toEqual(
-      inheriting.includes(acl)
-        ? ['demo', true, [], { [ACCOUNT_LABEL]: 'demo' }]
-        : [null, false, [expect.stringContaining('--account')], {}],
-    );
-  }
+it.each(['', '.r:*'])("a clone of an object with the ACL '%s' has no account", async (acl) => {
+  await setAcl({ 'x-container-read': acl });
+  const clone = await cluster.admin.request('cloneFile', { body: { file: IMAGE, name: 'vm' } });
+  expect([clone.account, clone.accountInherited, clone.warnings, clone.labels]).toEqual([null, false, [], {}]);
+  await cluster.snapshot('vm', 'monday');
+  expect(cluster.registry.byName('monday')?.labels).toEqual({});
 });
 
-it("a clone of a public image never has the publisher's account, even if the request fails halfway", async () => {
-  await setAcl({ 'x-container-read': '.r:*' });
-  cluster.calls.fail('label');
-  await Promise.allSettled([cluster.admin.request('cloneFile', { body: { file: IMAGE, name: 'vm' } })]);
-  expect(cluster.registry.byName('vm')?.labels).toEqual({});
+it('a repeated request without an account accepts an earlier clone, which keeps its account', async () => {
+  const { admin } = cluster;
+  const { id } = await admin.request('cloneFile', { body: { file: IMAGE, name: 'vm', account: 'demo' } });
+  expect(
+    await admin.request('cloneFile', { body: { file: IMAGE, name: 'vm' }, query: { ifMissing: true } }),
+  ).toMatchObject({ id, account: 'demo', accountInherited: false });
 });
 
 it('a named account overrides that of the source, and passes on to snapshots and their clones', async () => {

@@ -94,7 +94,8 @@ async function cloneFromObject(run: Run): Promise<void> {
   const [objectName, { cells, sizeBytes }] = entry;
   const size = anySize(run, sizeBytes);
   run.note('clone from object', `${objectName} as ${name} of ${size / BLOCK_BYTES} blocks`);
-  const request = { file: `/${ACCOUNT}/${CONTAINER}/${objectName}`, name, size, format: 'raw' } as const;
+  const file = `/${ACCOUNT}/${CONTAINER}/${objectName}`;
+  const request = { file, name, size, format: 'raw', account: ACCOUNT } as const;
   const view = await run.attempt(run.anyNode().admin.request('cloneFile', { body: request }), run.mayFail('write'));
   if (view !== FAILED)
     addDisk(

@@ -88,8 +88,8 @@ function addCloneCommand(volume: Command, session: CliSession): void {
       'No data is copied. If --size is larger than the source, the remainder reads as zeros. To clone an object, ' +
       'give object:/ACCOUNT/BUCKET/NAME instead of a snapshot. An object in a format that `volume import` ' +
       'supports, such as qcow2, is unpacked once, by its first clone; later clones share the result. Without ' +
-      '--account, the clone inherits the account of its source, unless the source is an object that other ' +
-      'accounts can read.',
+      '--account, the clone of an object has no account, and that of a snapshot or volume inherits the ' +
+      'account of its source.',
     options: [
       sizeOption(),
       new Option('--volume', 'the source is a volume; the clone is crash-consistent, and no snapshot remains'),
@@ -100,7 +100,7 @@ function addCloneCommand(volume: Command, session: CliSession): void {
       ).choices(['auto', ...CLONE_FORMATS]),
       labelOption(),
       accountOption(),
-      new Option('--no-account', 'do not inherit the account of a source object'),
+      new Option('--no-account', 'give the clone of an object no account (the default)'),
       ifMissingOption(),
       forceNameOption(),
     ],
@@ -109,8 +109,8 @@ function addCloneCommand(volume: Command, session: CliSession): void {
       'volume clone disk1@clean disk3 --size 20G',
       'volume clone --volume disk1 disk4',
       'volume clone object:/demo/images/debian.qcow2 vm1',
-      'volume clone object:/public/images/debian.qcow2 vm2 --account demo',
-      'volume clone object:/demo/images/upload vm3 --format qcow2 --no-account',
+      'volume clone object:/demo/images/debian.qcow2 vm2 --account demo',
+      'volume clone object:/demo/images/upload vm3 --format qcow2',
     ],
     async run(call) {
       const { options, api, asJson } = call;

@@ -106,7 +106,7 @@ export function cloneImage(image = ''): void {
       <ImageField initial={image} />
       <Field name="name" label="Name" required />
       <SizeField fallback="the size of the disk in the image" />
-      <AccountField fallback="that of the object, unless other accounts may read it" />
+      <AccountField fallback="none" />
       <Checkbox name="raw" label="Use the bytes unchanged" hint="Do not detect the image format." />
     </FormDialog>,
   );
