@@ -220,7 +220,11 @@ export const clusterOperations = {
     route: 'POST /v1/cluster/upgrade',
     summary: 'Raise the feature level irreversibly; refused while a member runs an older version',
     role: 'admin',
-    response: (z) => z.object({ level: z.number() }),
+    response: (z) =>
+      z.object({
+        level: z.number(),
+        warnings: z.array(z.string()).optional().describe('only if admin ports without TLS now serve only readers'),
+      }),
   },
   invite: {
     route: 'POST /v1/invitations',

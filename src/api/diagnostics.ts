@@ -31,6 +31,10 @@ const nodeDiagnostics = (z: Zod) =>
       .array(z.object({ process: z.enum(['control', 'data', 'front']), limit: z.number() }))
       .describe('one entry per running process; a front inside the control process has none'),
     gcIntervalMs: z.number(),
+    unprotectedAdminUrl: z
+      .string()
+      .optional()
+      .describe('only for an admin port beyond loopback without TLS or `http.insecure`; since 0.8.0'),
     workers: z.array(workerStatus(z)).optional().describe('the background work, only on the leader'),
   });
 

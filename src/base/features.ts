@@ -10,6 +10,8 @@ export const FEATURES = {
   conditionalClose: 8,
   /** A snapshot records the lengths of its block files in a local store, so that a truncated one is an error. */
   recordedLengths: 8,
+  /** An admin port beyond loopback serves only readers, unless it has TLS or `http.insecure`. */
+  clearTextReaders: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

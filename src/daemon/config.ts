@@ -123,8 +123,12 @@ const httpSchema = z.strictObject({
     .describe('A file with a token that has the role admin on TCP, besides those of `token create`'),
   cert: path
     .optional()
-    .describe('The TLS certificate chain for TCP, in PEM. Without it the token is sent in clear text'),
+    .describe('The TLS certificate chain for TCP, in PEM. Without it, a non-loopback address serves only readers'),
   key: path.optional().describe('The private key of `cert`, in PEM'),
+  insecure: z
+    .boolean()
+    .default(false)
+    .describe('Serve all roles on a non-loopback address without TLS. Tokens and keys are then sent in clear text'),
 });
 
 const publicUrl = z
@@ -401,6 +405,7 @@ export interface NodeConfig
     access: SocketAccess;
     listen: (HostPort & { tls: TlsFiles | null }) | null;
     tokenFile: string | null;
+    insecure: boolean;
   };
   /** Null if this node runs no object gateway. */
   objects:
@@ -489,6 +494,7 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       access: accessOf(given.http),
       listen: served(given.http),
       tokenFile: given.http.tokenFile === undefined ? null : absolute(given.http.tokenFile),
+      insecure: given.http.insecure,
     },
     objects: objects && {
       ...objects,

@@ -1,7 +1,12 @@
-/** The token file of the admin API on TCP. */
+/** Access to the admin API on TCP: its token file, and the rule for ports without TLS. */
 import { readFileSync, statSync } from 'node:fs';
-import { ArchipelagoError, isSystemError, type Log, permissionHint } from '../base/index.ts';
+import { ArchipelagoError, isLoopback, isSystemError, type Log, permissionHint } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
+
+/** Returns true for a port that serves only readers from feature level 8 on, because its tokens can be intercepted. */
+export function isUnprotectedPort({ listen, insecure }: Pick<NodeConfig['http'], 'listen' | 'insecure'>): boolean {
+  return listen !== null && listen.tls === null && !isLoopback(listen.host) && !insecure;
+}
 
 /** Runs before anything is started, so that a node without a usable token fails at once. */
 export function checkTokenFile(

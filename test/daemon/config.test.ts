@@ -51,6 +51,7 @@ describe('node.toml', () => {
         access: { group: null, mode: 0o660 },
         listen: null,
         tokenFile: null,
+        insecure: false,
       },
       objects: null,
       raft: { heartbeatMs: 250, electionTimeoutMs: 1000 },

@@ -19,6 +19,9 @@
 {{- $http := dict "listen" (printf "%s:%d" (ternary "" "127.0.0.1" $values.dashboard.enabled) (int $values.ports.admin)) -}}
 {{- if and $values.dashboard.enabled $values.dashboard.tlsSecret -}}
   {{- $http = merge $http (dict "cert" "/etc/archipelago/dashboard/tls.crt" "key" "/etc/archipelago/dashboard/tls.key") -}}
+{{- else if $values.dashboard.enabled -}}
+  {{- /* Only where it has an effect: 0.7.0 refuses the key. A rollback writes node.toml again, without it. */ -}}
+  {{- $_ := set $http "insecure" $values.dashboard.insecure -}}
 {{- end -}}
 {{- $own := dict "store" $store "http" $http -}}
 

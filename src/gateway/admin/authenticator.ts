@@ -71,14 +71,15 @@ export class Authenticator {
    */
   async catchUp({ name }: Principal, needsQuorum: boolean): Promise<void> {
     if (name === TOKEN_FILE_CALLER) return;
-    if (!needsQuorum) return this.tryCatchUp(BRIEF_WAIT_MS);
+    if (!needsQuorum) return this.tryCatchUp();
     if (await this.tokens.catchUp(QUORUM_WAIT_MS)) return;
     throw new ArchipelagoError('unavailable', `this node has no quorum, so it cannot verify token '${name}'`, {
       hint: 'start the nodes that are down; `archipelago cluster status` lists them',
     });
   }
 
-  private async tryCatchUp(timeoutMs: number): Promise<void> {
+  /** Waits for an up-to-date copy of the registry, unless no quorum confirms it in time. */
+  async tryCatchUp(timeoutMs = BRIEF_WAIT_MS): Promise<void> {
     if (this.tokens.mayHaveQuorum()) await this.tokens.catchUp(timeoutMs);
   }
 }

@@ -30,6 +30,8 @@ export interface GateServices {
   readonly authenticator: Authenticator;
   readonly audit: AuditLog;
   readonly listAccounts: ListAccounts;
+  /** Resolves to true if the TCP port must refuse all other roles. */
+  servesOnlyReaders(): Promise<boolean>;
   /** Resolves a reference of the form `id:42` to the volume's name. Returns any other text unchanged. */
   nameOf(reference: string): string;
 }
@@ -133,6 +135,8 @@ export class Gate {
     }
     // A node that is cut off must neither start a change nor disclose a secret for a token that was revoked meanwhile.
     await this.options.authenticator.catchUp(principal, role !== 'reader');
+    // Also for reads, so that no client goes on sending such a token unnoticed.
+    if (principal.role !== 'reader' && (await this.options.servesOnlyReaders())) throw clearTextError(principal);
     checkValid(principal, reply);
     this.endWithCredential(reply, principal, ended);
   }
@@ -174,6 +178,13 @@ function checkValid(principal: Principal | null, reply: FastifyReply): void {
   if (principal.via === 'session') throw new Unauthenticated('the session has ended', 'sign in again');
   const hint = 'an admin can create a new one with `archipelago token create`';
   throw challenge(reply, `token '${principal.name}' has expired or was revoked`, hint);
+}
+
+function clearTextError({ name, role }: Principal): ArchipelagoError {
+  const message = `this admin port has no TLS, so it serves only readers, but '${name}' has the role '${role}'`;
+  return new ArchipelagoError('forbidden', message, {
+    hint: "use a reader's token, or set 'http.cert' and 'http.key' in node.toml; on a trusted network, 'http.insecure'",
+  });
 }
 
 function challenge(reply: FastifyReply, message: string, hint: string): ArchipelagoError {

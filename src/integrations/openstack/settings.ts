@@ -49,7 +49,7 @@ const SETTINGS: Readonly<Record<Service, (deployment: Deployment) => Omit<Servic
           `  archipelago token create cinder --role operator --bucket /${account}/${bucket}`,
           'Add --publish only if you set archipelago_image_locations.',
         ]
-      : ['The admin socket gives Cinder the role admin. To use a token instead, set http.listen in node.toml.'];
+      : ['The admin socket gives Cinder the role admin. To use a token instead, set http.listen and http.cert.'];
     return {
       notes: [
         ...access,

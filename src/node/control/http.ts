@@ -2,6 +2,7 @@
 
 import { SERVED_WHILE_WAITING } from '../../api/floor.ts';
 import { systemClock } from '../../daemon/clock.ts';
+import { isUnprotectedPort } from '../../daemon/http-access.ts';
 import { runJob } from '../../daemon/job/run.ts';
 import { VERSION } from '../../daemon/version.ts';
 import { startHttpServer } from '../../gateway/admin/server.ts';
@@ -41,6 +42,7 @@ export async function serveHttp(node: Components): Promise<void> {
   const handlers = guardedByFloor(node.floor, guardStreams(node.hang, unguarded), SERVED_WHILE_WAITING);
   node.events.addFeeds(handlers);
   const { socket: socketPath, access, listen, tokenFile } = config.http;
+  const isUnprotected = isUnprotectedPort(config.http);
   const metrics = createMetrics(node, health);
   node.http = await startHttpServer({
     handlers,
@@ -48,7 +50,7 @@ export async function serveHttp(node: Components): Promise<void> {
     socketPath,
     access,
     tcp: listen,
-    gate: adminGate({ ...node.shared, tokenFile, raft, links, audit: node.audit }),
+    gate: adminGate({ ...node.shared, tokenFile, isUnprotected, raft, links, audit: node.audit }),
     metrics,
     isReady: node.isReady,
     clock: systemClock,

@@ -13,6 +13,7 @@ import type { LeaderWorkers } from '../../cluster/leader-workers.ts';
 import { NODE_METHODS, type NodeMethods } from '../../cluster/protocol.ts';
 import { gatewayUrl, listenerUrl } from '../../daemon/announced.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { isUnprotectedPort } from '../../daemon/http-access.ts';
 import { openFileLimit } from '../../daemon/open-files.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { ResultOf } from '../../rpc/index.ts';
@@ -53,6 +54,7 @@ export class Diagnostics {
       logSyncsMs: recent.map(({ elapsedMs }) => elapsedMs),
       openFileLimits: openFileLimits(dataPid()),
       gcIntervalMs: config.gc.intervalMs,
+      ...(isUnprotectedPort(config.http) && { unprotectedAdminUrl: listenerUrl(config.http.listen!) }),
       ...(workers && { workers }),
       wallMs: clock.wallMs(),
     };

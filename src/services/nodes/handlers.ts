@@ -1,6 +1,7 @@
 /** The handlers for the cluster, its members and its invitations. */
 
 import type { AdminHandlers } from '../../api/handlers.ts';
+import { unprotectedPortWarnings } from '../../api/text/unprotected-ports.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Invitations } from '../../cluster/membership/invitations.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
@@ -37,7 +38,11 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
     ...drainHandlers(cluster),
     removeNode: ({ node, query }) => members.remove(node, query),
     transferLeader: ({ body }) => members.transferLeader(body.to),
-    finishUpgrade: () => members.finishUpgrade(),
+    async finishUpgrade() {
+      const { level } = await members.finishUpgrade();
+      const warnings = unprotectedPortWarnings(await diagnostics.view());
+      return { level, ...(warnings.length > 0 && { warnings }) };
+    },
     invite: ({ body }) => invitations.invite(body),
     async listInvitations() {
       await cluster.barrier();

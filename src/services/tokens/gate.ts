@@ -1,5 +1,5 @@
 /** Connects the gate of the admin API to this node's token file, registry and Raft group. */
-import { type Clock, CoalescedRuns, type Log, volumeIdIn, withTimeout } from '../../base/index.ts';
+import { type Clock, CoalescedRuns, type Log, supports, volumeIdIn, withTimeout } from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import { tokenReader } from '../../daemon/http-access.ts';
 import type { AuditLog } from '../../gateway/admin/audit-log.ts';
@@ -14,6 +14,8 @@ const BARRIER_TIMEOUT_MS = 5000;
 interface AdminGateOptions {
   readonly node: string;
   readonly tokenFile: string | null;
+  /** The result of `isUnprotectedPort`. */
+  readonly isUnprotected: boolean;
   readonly registry: Registry;
   readonly raft: Pick<RaftNode, 'readBarrier' | 'unappliedCommands'> & {
     status(): { leader: string | null; voters: readonly string[] };
@@ -25,11 +27,19 @@ interface AdminGateOptions {
 }
 
 export function adminGate(options: AdminGateOptions): GateServices {
-  const { tokenFile, registry, audit, clock, log } = options;
+  const { tokenFile, isUnprotected, registry, audit, clock, log } = options;
   const fileToken = tokenFile === null ? () => '' : tokenReader(tokenFile, log);
+  const authenticator = new Authenticator(fileToken, tokenDirectory(options), clock);
+  const isRestricted = () => supports(registry.level, 'clearTextReaders');
   return {
-    authenticator: new Authenticator(fileToken, tokenDirectory(options), clock),
+    authenticator,
     audit,
+    async servesOnlyReaders() {
+      if (!isUnprotected) return false;
+      // This node may not have applied the raise yet (ADR 50), and the token file has passed no barrier.
+      if (!isRestricted()) await authenticator.tryCatchUp();
+      return isRestricted();
+    },
     listAccounts: () => registry.users().map(({ account }) => account),
     nameOf: (reference) => (volumeIdIn(reference) === null ? null : registry.byName(reference)?.name) ?? reference,
   };

@@ -30,6 +30,7 @@ async function startNode(unapplied: Uint8Array[] = []) {
   const gate = adminGate({
     node: 'n1',
     tokenFile: null,
+    isUnprotected: false,
     registry: harness.registry,
     raft: {
       status: () => ({ leader: raft.leader, voters: ['n1', 'n2', 'n3'] }),

@@ -237,6 +237,13 @@ requireTools(['helm'])('the Helm chart', () => {
     });
   });
 
+  it('sets http.insecure only for a dashboard without TLS, because 0.7.0 refuses the key', async () => {
+    const voterWith = async (dashboard: object) => podsOf(await render({ ...DIRECTORY, dashboard }))['voter']!;
+    expect((await configOf(await voterWith({ enabled: true, insecure: true }))).http.insecure).toBe(true);
+    for (const dashboard of [{ insecure: true }, { enabled: true, insecure: true, tlsSecret: 'tls' }])
+      expect((await voterWith(dashboard)).containers[0]!.args!.join()).not.toContain('insecure');
+  });
+
   it("mounts the store's key only in the containers that open the store, and lets its Secret change", async () => {
     const [plain, resources] = [await render(CEPH), await render(EVERYTHING, DEFINITIONS)];
     expect(JSON.stringify(plain)).not.toMatch(/store-key|keyFile/);

@@ -2,8 +2,9 @@
 import { type Command, Option } from 'commander';
 import type { Output } from '../../../api/admin.ts';
 import { type CliHandlers, type PlacementOptions, placementOf } from '../../../api/host/commands.ts';
+import { unprotectedPortWarnings } from '../../../api/text/unprotected-ports.ts';
 import { HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../../base/index.ts';
-import { table } from '../../../terminal/output.ts';
+import { table, warn } from '../../../terminal/output.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { parseDuration } from '../options/durations.ts';
@@ -62,21 +63,25 @@ function addUpgrade(cluster: Command, session: CliSession): void {
     summary: 'Show the progress of a rolling upgrade, or finish it',
     details:
       'Upgrade and restart one node at a time. ' +
-      'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish.',
+      'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish. ' +
+      'The command first lists the admin ports without TLS, which serve only readers from feature level 8 on.',
     options: [new Option('--finish', 'raise the feature level to enable new features; this cannot be undone')],
     examples: ['cluster upgrade', 'cluster upgrade --finish'],
     async run({ options, api }) {
       if (options.finish === true) {
         const view = await api('finishUpgrade');
+        warn(view.warnings);
         return {
           json: view,
           text: `The cluster is at feature level ${view.level}. It can no longer be downgraded.`,
         };
       }
-      const view = await api('clusterStatus');
+      const [view, diagnostics] = await Promise.all([api('clusterStatus'), api('diagnostics')]);
+      const warnings = unprotectedPortWarnings(diagnostics);
+      warn(warnings);
       const nodes = view.nodes.map(({ name, up, version }) => ({ name, up, version }));
       return {
-        json: { level: view.level, latestLevel: view.latestLevel, nodes, waitsFor: view.waitsFor },
+        json: { level: view.level, latestLevel: view.latestLevel, nodes, waitsFor: view.waitsFor, warnings },
         text: upgradeReport(view),
       };
     },

@@ -77,11 +77,13 @@ async function findAddresses(
   const lacksGateway = services.includes('glance') && gateways.length === 0;
   if (!lacksApi && !lacksGateway) return { api, gateways };
   const node = await client();
-  const { urls } = await node.request('diagnostics');
+  const { urls, nodes } = await node.request('diagnostics');
+  // A port that serves only readers would refuse Cinder's token.
+  const adminUrl = nodes.some(({ unprotectedAdminUrl }) => unprotectedAdminUrl === urls.admin) ? null : urls.admin;
   if (lacksGateway && urls.gateway === null)
     throw invalid('this node runs no object gateway, which Glance needs', 'name one with --gateway URL');
   return {
-    api: lacksApi ? [node.isRemote ? node.address : (urls.admin ?? node.address)] : api,
+    api: lacksApi ? [node.isRemote ? node.address : (adminUrl ?? node.address)] : api,
     gateways: lacksGateway ? [urls.gateway!] : gateways,
   };
 }

@@ -77,10 +77,16 @@ export function confirmRemove({ name, up, volumes }: NodeView): void {
   });
 }
 
-export function confirmFinishUpgrade(): void {
+export async function confirmFinishUpgrade(): Promise<void> {
+  const ports = (await api('diagnostics')).nodes.flatMap(({ unprotectedAdminUrl }) => unprotectedAdminUrl ?? []);
   confirmAction({
     title: 'Finish the upgrade?',
-    body: <p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>,
+    body: (
+      <>
+        <p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>
+        {ports.length > 0 && <p>These admin ports have no TLS, and then serve only readers: {ports.join(', ')}.</p>}
+      </>
+    ),
     action: 'Finish the upgrade',
     danger: true,
     async run() {
