@@ -133,6 +133,7 @@ export { processExists } from './process-exists.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
 export { refuseReplaced, replacedError } from './replaced.ts';
 export { Semaphore } from './semaphore.ts';
+export { MAX_TRUST_FILE_BYTES, readSmallFile, readSmallInput } from './small-input.ts';
 export { SpareReads } from './spare-reads.ts';
 export { ERRNO, isOutOfSpace, isSystemError, systemErrorIn, systemErrorName } from './system-errors.ts';
 export { refuseUnmounted, systemctl, unitProperties } from './systemctl.ts';

@@ -1,10 +1,8 @@
 /** Key files. A key must survive an editor, a password manager and another operating system. */
 import { isUtf8 } from 'node:buffer';
-import { createReadStream } from 'node:fs';
-import { buffer } from 'node:stream/consumers';
-import { ArchipelagoError, isSystemError, withoutByteOrderMark } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, readSmallInput, withoutByteOrderMark } from '../base/index.ts';
 
-const MAX_KEY_FILE_BYTES = 16 * 1024;
+export const MAX_KEY_FILE_BYTES = 16 * 1024;
 /** Even as random hexadecimal digits, fewer characters have less than 56 bits. */
 const MIN_KEY_CHARACTERS = 14;
 const hint = 'a key file holds a passphrase or random bytes, such as the output of `openssl rand -base64 32`';
@@ -14,7 +12,7 @@ export const readKeyFile = async (path: string) => (await loadKeyFile(path)).key
 /** The file may be a pipe. */
 export async function loadKeyFile(path: string): Promise<{ content: Buffer; key: Buffer }> {
   const what = `the key file '${path}'`;
-  const content = await buffer(createReadStream(path, { end: MAX_KEY_FILE_BYTES })).catch((cause: unknown) => {
+  const content = await readSmallInput(path, { what, maxBytes: MAX_KEY_FILE_BYTES }).catch((cause: unknown) => {
     if (!isSystemError(cause, 'ENOENT', 'EISDIR', 'EACCES')) throw ArchipelagoError.from(cause, `reading ${what}`);
     const problem = isSystemError(cause, 'ENOENT') ? 'does not exist' : 'is not a file that this user can read';
     throw new ArchipelagoError('invalid-argument', `${what} ${problem}`, { cause });

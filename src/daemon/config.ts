@@ -1,5 +1,4 @@
 /** The schema of `node.toml`. A test keeps docs/reference/configuration.md equal to it. */
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
@@ -11,6 +10,7 @@ import {
   isLoopback,
   isSystemError,
   nodeNameProblem,
+  readSmallFile,
   withoutTrailingSlashes,
   zoneProblem,
 } from '../base/index.ts';
@@ -433,7 +433,7 @@ export interface NodeConfig
 export function loadConfig(file: string): NodeConfig {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    text = readSmallFile(file).toString();
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `cannot read ${file}`);
     const hint = 'it is the node.toml in the directory of a node; see docs/reference/configuration.md';

@@ -1,6 +1,6 @@
 /** Access to the admin API on TCP: its token file, and the rule for ports without TLS. */
-import { readFileSync, statSync } from 'node:fs';
-import { ArchipelagoError, isLoopback, isSystemError, type Log, permissionHint } from '../base/index.ts';
+import { statSync } from 'node:fs';
+import { ArchipelagoError, isLoopback, isSystemError, type Log, permissionHint, readSmallFile } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 /** Returns true for a port that serves only readers from feature level 8 on, because its tokens can be intercepted. */
@@ -16,7 +16,7 @@ export function checkTokenFile(
   if (listen === null || tokenFile === null) return;
   let token: string;
   try {
-    token = readFileSync(tokenFile, 'utf8');
+    token = readSmallFile(tokenFile, { what: `'http.tokenFile', ${tokenFile},` }).toString();
   } catch (error) {
     const context = `cannot read 'http.tokenFile', ${tokenFile}`;
     const remedy = permissionHint(error);
@@ -50,7 +50,7 @@ export function tokenReader(tokenFile: string, log: Log): () => string {
   let wasUsable = true;
   return () => {
     try {
-      const token = readFileSync(tokenFile, 'utf8').trim();
+      const token = readSmallFile(tokenFile).toString().trim();
       if (token === '') throw new Error('the file is empty');
       if (/[\0\r\n\ufffd]/.test(token)) throw new Error('the file is not one line of UTF-8 text');
       wasUsable = true;

@@ -1,9 +1,8 @@
 /** The TLS settings of an `nbds` URI. The directory of certificates has the layout that QEMU and libnbd use. */
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import type { ConnectionOptions, SecureContext } from 'node:tls';
-import { ArchipelagoError, pathExists } from '../base/index.ts';
+import { ArchipelagoError, MAX_TRUST_FILE_BYTES, pathExists, readSmallFile } from '../base/index.ts';
 import type { NbdTls } from './uri.ts';
 
 const BETWEEN_LISTS = /(?<=-----END X509 CRL-----)(?=.*-----BEGIN X509 CRL)/s;
@@ -19,7 +18,7 @@ export function tlsOptionsOf({ certificates, hostname, verifiesPeer }: NbdTls): 
 
 function loadCertificates(directory: string): SecureContext {
   const has = (name: string) => pathExists(join(directory, name));
-  const read = (name: string) => readFileSync(join(directory, name));
+  const read = (name: string) => readSmallFile(join(directory, name), { maxBytes: MAX_TRUST_FILE_BYTES });
   try {
     const hasPair = has('client-cert.pem') || has('client-key.pem');
     return process.getBuiltinModule('node:tls').createSecureContext({

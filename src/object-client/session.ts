@@ -1,6 +1,12 @@
 /** An authenticated session with an object gateway (TempAuth), over Node's HTTP client. */
-import { readFile } from 'node:fs/promises';
-import { ArchipelagoError, abbreviate, type Clock, DEFAULT_KEY } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type Clock,
+  DEFAULT_KEY,
+  MAX_TRUST_FILE_BYTES,
+  readSmallInput,
+} from '../base/index.ts';
 import { type Credentials, credentialsOf, endpointOf, httpUrl } from './credentials.ts';
 import { HttpClient, type HttpOptions, type Request } from './http.ts';
 import {
@@ -105,7 +111,7 @@ export class ClientSession implements Session {
 }
 
 function readAuthority(path: string): Promise<Buffer> {
-  return readFile(path).catch((error) => {
+  return readSmallInput(path, { what: `the CA bundle ${path}`, maxBytes: MAX_TRUST_FILE_BYTES }).catch((error) => {
     throw ArchipelagoError.from(error, 'cannot read the file of OS_CACERT or `login --cacert`');
   });
 }

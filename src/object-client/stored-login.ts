@@ -1,7 +1,14 @@
 /** The private file in which `archipelago login` stores an endpoint and a key. */
-import { mkdirSync, readFileSync, statSync, unlinkSync } from 'node:fs';
+import { mkdirSync, statSync, unlinkSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, isSystemError, loginFileOf, systemErrorName, writeAtomically } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  isSystemError,
+  loginFileOf,
+  readSmallFile,
+  systemErrorName,
+  writeAtomically,
+} from '../base/index.ts';
 
 const VERSION = 1;
 const MAX_FILE_BYTES = 64 << 10;
@@ -27,7 +34,7 @@ export function readLogin(environment: Environment): StoredLogin | null {
       throw new ArchipelagoError('forbidden', `other users have access to the key in ${file}`, {
         hint: 'run `chmod 600` on the file, and consider replacing the key',
       });
-    return parseLogin(file, readFileSync(file, 'utf8'));
+    return parseLogin(file, readSmallFile(file).toString());
   } catch (error) {
     if (isSystemError(error, 'ENOENT', 'ENOTDIR')) return null;
     // After `sudo -u`, HOME may still be a directory of the previous user.

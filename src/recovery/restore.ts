@@ -3,10 +3,17 @@
  * or the registry backup in the store, whichever is newer. The node's Raft log is built in a temporary directory and
  * renamed at the end, so an interrupted restore can simply be repeated.
  */
-import { mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { Restoration } from '../api/host/recovery.ts';
-import { ArchipelagoError, isSystemError, pathExists, silentLog, syncDirectoryBlocking } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  isSystemError,
+  pathExists,
+  readSmallFile,
+  silentLog,
+  syncDirectoryBlocking,
+} from '../base/index.ts';
 import type { NodeStore } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { lockDirectory } from '../daemon/lock.ts';
@@ -132,10 +139,13 @@ async function createRaftLog(
   return incarnation;
 }
 
+/** The uncompressed text of a backup cannot be longer either, because it must fit into one string. */
+const MAX_BACKUP_FILE_BYTES = 512 * 2 ** 20;
+
 function readBackupFile(file: string, clusterId: string): SavedState {
   let bytes: Uint8Array;
   try {
-    bytes = readFileSync(file);
+    bytes = readSmallFile(file, { maxBytes: MAX_BACKUP_FILE_BYTES });
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `reading ${file}`);
     throw new ArchipelagoError('not-found', `there is no file ${file}`, { cause: error });

@@ -1,10 +1,10 @@
 /** TLS servers that reload their certificate and key. Open connections keep the pair of their handshake. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { readFileSync, statSync, unwatchFile, watchFile } from 'node:fs';
+import { statSync, unwatchFile, watchFile } from 'node:fs';
 import type { RequestListener, Server } from 'node:http';
 import type { Server as Listener } from 'node:net';
 import type { SecureContextOptions } from 'node:tls';
-import { ArchipelagoError, type Log, permissionHint } from '../base/index.ts';
+import { ArchipelagoError, type Log, MAX_TRUST_FILE_BYTES, permissionHint, readSmallFile } from '../base/index.ts';
 import { ClientAuthorities, type Trust } from './authorities.ts';
 import { parseRevocationList } from './revocation-lists.ts';
 
@@ -227,7 +227,7 @@ function readTrust({ clientCaFile, crlFile }: MutualTlsFiles): Trust {
 }
 
 function readPemBlocks(file: string, label: string): string[] {
-  const blocks = pemBlocksOf(readFileSync(file, 'latin1'), label);
+  const blocks = pemBlocksOf(readSmallFile(file, { maxBytes: MAX_TRUST_FILE_BYTES }).toString('latin1'), label);
   if (blocks.length === 0) throw new Error(`${file} contains no PEM block of the type ${label}`);
   return blocks;
 }
@@ -237,7 +237,7 @@ function pemBlocksOf(text: string, label: string): string[] {
 }
 
 function readPair({ certFile, keyFile }: TlsFiles): Pair {
-  const [cert, key] = [readFileSync(certFile), readFileSync(keyFile)];
+  const [cert, key] = [readSmallFile(certFile), readSmallFile(keyFile)];
   const leaf = parse(() => new X509Certificate(cert), `${certFile} contains no certificate in PEM format`);
   const privateKey = parse(() => createPrivateKey(key), `${keyFile} contains no unencrypted private key in PEM format`);
   // OpenSSL accepts a key of another algorithm than the certificate's, and then fails every handshake.

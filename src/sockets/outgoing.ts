@@ -1,9 +1,8 @@
 /** How a node connects to an outside HTTP server: directly or through a proxy, and with which authorities. */
-import { readFile } from 'node:fs/promises';
 import http from 'node:http';
 import https from 'node:https';
 import { createSecureContext, getCACertificates, type SecureContext } from 'node:tls';
-import { ArchipelagoError, systemErrorName } from '../base/index.ts';
+import { ArchipelagoError, MAX_TRUST_FILE_BYTES, readSmallInput, systemErrorName } from '../base/index.ts';
 
 interface AgentSettings extends http.AgentOptions {
   readonly proxy: URL | null;
@@ -21,7 +20,9 @@ export function newAgent(server: URL, { proxy, trust, ...limits }: AgentSettings
 export async function loadCaBundle(path: string, setting: string): Promise<SecureContext> {
   const refuse = (problem: string, cause?: unknown) =>
     new ArchipelagoError('invalid-argument', `the CA bundle ${path} ${problem}`, { hint: `check ${setting}`, cause });
-  const bundle = await readFile(path, 'utf8').catch((error: unknown) => {
+  const limit = { what: `the CA bundle ${path}`, maxBytes: MAX_TRUST_FILE_BYTES };
+  const bundle = await readSmallInput(path, limit).then(String, (error: unknown) => {
+    if (error instanceof ArchipelagoError) throw error;
     throw refuse(`cannot be read (${systemErrorName(error)})`, error);
   });
   if (!/-----BEGIN (TRUSTED )?CERTIFICATE-----/.test(bundle)) throw refuse('has no certificate in PEM format');

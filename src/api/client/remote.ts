@@ -2,9 +2,16 @@
  * The endpoint that ARCHIPELAGO_URL names. No error quotes a setting that could hold the token, because users do put
  * values into the wrong variable.
  */
-import { readFileSync } from 'node:fs';
 import type { ClientRequest } from 'node:http';
-import { ArchipelagoError, type Clock, isLoopback, isSystemError, withoutTrailingSlashes } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  isLoopback,
+  isSystemError,
+  MAX_TRUST_FILE_BYTES,
+  readSmallFile,
+  withoutTrailingSlashes,
+} from '../../base/index.ts';
 import type { Endpoint } from './endpoint.ts';
 import { request as httpRequest } from './node-http.ts';
 
@@ -95,15 +102,16 @@ function readToken(env: Environment): string {
 function readAuthorities(env: Environment): string | undefined {
   const file = env['ARCHIPELAGO_CA_FILE'];
   if (!file) return undefined;
-  const ca = readSetting('ARCHIPELAGO_CA_FILE', file);
+  const ca = readSetting('ARCHIPELAGO_CA_FILE', file, { maxBytes: MAX_TRUST_FILE_BYTES });
   if (/-----BEGIN (TRUSTED )?CERTIFICATE-----/.test(ca)) return ca;
   throw invalid('the file in ARCHIPELAGO_CA_FILE contains no certificate', 'it must be in PEM format');
 }
 
-function readSetting(variable: string, file: string): string {
+function readSetting(variable: string, file: string, limit: { maxBytes?: number } = {}): string {
   try {
-    return readFileSync(file, 'utf8');
+    return readSmallFile(file, { what: `the file in ${variable}`, ...limit }).toString();
   } catch (error) {
+    if (error instanceof ArchipelagoError) throw error;
     // The system's message is dropped, because it quotes the value.
     const { code } = error as NodeJS.ErrnoException;
     throw invalid(`cannot read the file in ${variable}: ${code}`, 'set it to the path of a readable file');

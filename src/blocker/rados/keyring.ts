@@ -1,5 +1,7 @@
 /** Finds the file with the key that librados uses for a user: a keyring, or a `keyfile`, which takes precedence. */
-import { readFileSync, statSync } from 'node:fs';
+
+import { statSync } from 'node:fs';
+import { readSmallFile } from '../../base/index.ts';
 
 const DEFAULT_KEYRINGS =
   '/etc/ceph/$cluster.$name.keyring,/etc/ceph/$cluster.keyring,/etc/ceph/keyring,/etc/ceph/keyring.bin';
@@ -14,10 +16,10 @@ export function findKeyring(confFile: string, user: string): string | null {
 /** Returns the text from which librados takes the user's key, or null if there is none or it is unreadable. */
 export function readKeySource(confFile: string, user: string): { file: string; text: string } | null {
   try {
-    const key = settingOf(readFileSync(confFile, 'utf8'), user, 'key');
+    const key = settingOf(readSmallFile(confFile).toString(), user, 'key');
     if (key !== undefined) return { file: confFile, text: key };
     const file = findKeyring(confFile, user);
-    return file === null ? null : { file, text: readFileSync(file, 'utf8') };
+    return file === null ? null : { file, text: readSmallFile(file).toString() };
   } catch {
     // The caller reports the error of librados instead.
     return null;
@@ -26,7 +28,7 @@ export function readKeySource(confFile: string, user: string): { file: string; t
 
 /** Returns the candidates in the order in which librados tries them. */
 export function keyringPaths(confFile: string, user: string): string[] {
-  const conf = readFileSync(confFile, 'utf8');
+  const conf = readSmallFile(confFile).toString();
   const setting = settingOf(conf, user, 'keyfile') ?? settingOf(conf, user, 'keyring') ?? DEFAULT_KEYRINGS;
   const variables: Readonly<Record<string, string>> = {
     cluster: 'ceph',

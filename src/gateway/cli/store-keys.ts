@@ -1,8 +1,9 @@
 /** `archipelago store-key …`: the keys of an encrypted store. */
-import { buffer } from 'node:stream/consumers';
+
 import { type Command, Option } from 'commander';
 import type { StoreKeysView } from '../../api/store-keys.ts';
-import { loadKeyFile, parseKey } from '../../crypto/key-file.ts';
+import { readSmallInput } from '../../base/index.ts';
+import { loadKeyFile, MAX_KEY_FILE_BYTES, parseKey } from '../../crypto/key-file.ts';
 import { table, warn } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
@@ -63,9 +64,10 @@ export function addStoreKeyCommands(program: Command, session: CliSession): void
 
 async function readKey(file: string): Promise<Buffer> {
   if (file !== '-') return (await loadKeyFile(file)).content;
-  const content = await buffer(process.stdin);
-  // It throws for an empty or oversized key.
-  parseKey(content, 'the key on standard input');
+  const what = 'the key on standard input';
+  const content = await readSmallInput(process.stdin, { what, maxBytes: MAX_KEY_FILE_BYTES });
+  // It throws for an empty key.
+  parseKey(content, what);
   return content;
 }
 

@@ -5,7 +5,6 @@
  */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { stringify } from 'smol-toml';
 import type { CliOutput, JoinOptions } from '../../api/host/commands.ts';
 import {
@@ -15,6 +14,7 @@ import {
   hasSystemd,
   installation,
   nodeNameProblem,
+  readSmallInput,
   refuseProblem,
   serviceStartCommand,
   unitOf,
@@ -96,7 +96,8 @@ export async function joinCommand(
 
 async function readToken(argument: string): Promise<JoinToken> {
   // Read asynchronously: the command that prints the token may still be running.
-  const given = argument === '-' ? await text(process.stdin) : argument;
+  const given =
+    argument === '-' ? String(await readSmallInput(process.stdin, { what: 'the token on standard input' })) : argument;
   if (given.trim() !== '') return decodeToken(given);
   throw new ArchipelagoError(
     'invalid-argument',

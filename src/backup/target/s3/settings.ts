@@ -1,8 +1,7 @@
 /** Resolves the settings of an S3 client: first from AWS_*, then the credentials file, then the configuration file. */
-import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, isSystemError, systemErrorName } from '../../../base/index.ts';
+import { ArchipelagoError, isSystemError, readSmallInput, systemErrorName } from '../../../base/index.ts';
 import { ProfileFile } from './profiles.ts';
 
 const DEFAULT_REGION = 'us-east-1';
@@ -54,7 +53,8 @@ const expandHome = (env: Environment, path: string) =>
 
 async function loadFile(env: Environment, variable: string, name: string): Promise<ProfileFile> {
   const path = expandHome(env, env[variable] || `~/.aws/${name}`);
-  const content = await readFile(path).catch((error: unknown) => {
+  const content = await readSmallInput(path, { what: path }).catch((error: unknown) => {
+    if (error instanceof ArchipelagoError) throw error;
     // A confined service cannot read its home directory.
     if (isSystemError(error, 'ENOENT') || !env[variable] || (hasKeys(env) && endpointIn(env))) return Buffer.alloc(0);
     throw new ArchipelagoError('invalid-argument', `cannot read ${path} (${systemErrorName(error)})`, {

@@ -1,10 +1,9 @@
 /** `archipelago account …`: object storage accounts and their users. */
 import { isUtf8 } from 'node:buffer';
-import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import type { AccountView, UserView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, readSmallInput } from '../../../base/index.ts';
 import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { displayTime } from '../../../terminal/times.ts';
@@ -53,7 +52,7 @@ export function addAccountCommands(program: Command, session: CliSession): void 
         user: options.user,
         operator: options.operator === true,
         member: options.member === true,
-        key: keyFrom(options.keyFile),
+        key: await keyFrom(options.keyFile),
         reuse: options.reuse,
       };
       const view = await api('addUser', { body });
@@ -86,7 +85,7 @@ export function addAccountCommands(program: Command, session: CliSession): void 
     examples: ['account key demo:anna', 'account key demo --user anna'],
     async run({ args, options, api }) {
       const user = findUser(await api('listUsers'), args[0]!, options.user, FIRST_USER);
-      const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
+      const view = await api('changeKey', { ...user, body: { key: await keyFrom(options.keyFile) } });
       warn(view.warnings);
       const notice = `Replaced the key of ${fullName(view)}. All earlier keys of this user no longer work.`;
       return { json: view, text: [notice, ...accessNotes(view), '', keySheet(view)].join('\n') };
@@ -211,13 +210,14 @@ async function purge(
 }
 
 /** Reads a key from a file. Keys are never arguments, because every local user can read the command line. */
-function keyFrom(file: string | undefined): string | null {
+async function keyFrom(file: string | undefined): Promise<string | null> {
   if (file === undefined) return null;
   const source = file === '-' ? 'standard input' : file;
   let bytes: Buffer;
   try {
-    bytes = readFileSync(file === '-' ? 0 : file);
+    bytes = await readSmallInput(file === '-' ? process.stdin : file, { what: `the key in ${source}` });
   } catch (error) {
+    if (error instanceof ArchipelagoError) throw error;
     throw new ArchipelagoError('invalid-argument', `cannot read the key from ${source}: ${(error as Error).message}`, {
       cause: error,
     });

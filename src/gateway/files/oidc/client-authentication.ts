@@ -3,9 +3,8 @@
  * LemonLDAP::NG do not decode it. Other providers accept only the method that the client was registered with.
  */
 import { isUtf8 } from 'node:buffer';
-import { readFile } from 'node:fs/promises';
 import * as oidc from 'openid-client';
-import { systemErrorName, withoutByteOrderMark } from '../../../base/index.ts';
+import { ArchipelagoError, readSmallInput, systemErrorName, withoutByteOrderMark } from '../../../base/index.ts';
 import { SetupError } from './failures.ts';
 import type { OidcSettings } from './settings.ts';
 
@@ -18,8 +17,11 @@ export async function readClientSecret({ clientSecretFile: file }: OidcSettings)
   if (file === null) return null;
   const refuse = (problem: string, cause?: unknown) =>
     new SetupError(`files.oidc.clientSecretFile, ${file}, ${problem}`, { cause });
-  const content = await readFile(file).then(withoutByteOrderMark, (error: unknown) => {
-    throw refuse(`cannot be read (${systemErrorName(error)})`, error);
+  const content = await readSmallInput(file, { what: 'it' }).then(withoutByteOrderMark, (error: unknown) => {
+    throw refuse(
+      `cannot be read (${error instanceof ArchipelagoError ? error.message : systemErrorName(error)})`,
+      error,
+    );
   });
   const secret = content.toString().trim();
   if (secret === '') throw refuse('is empty');
