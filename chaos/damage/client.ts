@@ -62,7 +62,7 @@ export class Client {
   }
 
   async revert(name: string, snapshot: string): Promise<void> {
-    await this.cluster.until(this.admin.request('revertVolume', { name, body: { snapshot } }));
+    await this.cluster.until(this.admin.request('revertVolume', { name, body: { snapshot, permanent: true } }));
     this.contents.disks.set(name, structuredClone(this.disk(snapshot)));
   }
 
@@ -70,7 +70,10 @@ export class Client {
     const disk = this.disk(name);
     disk.sizeBytes = blocks * BLOCK_BYTES;
     await this.cluster.until(
-      this.admin.request('resizeVolume', { name, body: { size: disk.sizeBytes, shrink: true, force: false } }),
+      this.admin.request('resizeVolume', {
+        name,
+        body: { size: disk.sizeBytes, shrink: true, force: false, permanent: true },
+      }),
     );
     for (const offset of disk.sectors.keys()) if (offset >= disk.sizeBytes) disk.sectors.set(offset, [0]);
   }

@@ -102,3 +102,4 @@ export { labelsFit } from './volumes/labels.ts';
 export { isReplaced } from './volumes/replaced.ts';
 export { isPublishable } from './volumes/tenant-data.ts';
 export { isTrashed, type TrashedRecord } from './volumes/trash-records.ts';
+export { checkRevert } from './volumes/volumes.ts';

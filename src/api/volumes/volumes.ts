@@ -166,6 +166,19 @@ const cloneBody = (z: Zod) =>
     labels: labelMap(z, labelValue(z)).optional().describe('set together with the creation'),
   });
 
+export type FormerStateView = Infer<typeof formerStateView>;
+const formerStateView = (z: Zod) =>
+  z.object({ id: z.string(), name: z.string(), expiresAt: timestamp(z).describe('when it is purged') });
+
+const permanent = (z: Zod) => z.boolean().optional().describe('do not keep the former state in the trash; since 0.8.0');
+
+/** The response to a command that can discard data of a volume. */
+const discardView = (z: Zod) =>
+  volumeView(z).extend({
+    formerState: formerStateView(z).optional().describe('only if the trash has a snapshot of what was discarded'),
+    warnings: z.array(z.string()).optional().describe('only if the volume was doubtful, and nothing could be kept'),
+  });
+
 export const volumeOperations = {
   listVolumes: {
     route: 'GET /v1/volumes',
@@ -302,8 +315,9 @@ export const volumeOperations = {
         ifSize: volumeSize(z).optional().describe('fail with `conflict` unless the volume has this size'),
         shrink: flag(z, 'allow a smaller size'),
         force: flag(z, 'shrink even if clients are attached'),
+        permanent: permanent(z),
       }),
-    response: volumeView,
+    response: discardView,
   },
   revertVolume: {
     route: 'POST /v1/volumes/:name/revert',
@@ -311,8 +325,8 @@ export const volumeOperations = {
       'Roll a volume without clients back to a snapshot; it keeps its name, id and labels, and no data is copied',
     role: 'operator',
     params: nameOnly,
-    body: (z) => z.strictObject({ snapshot: volumeName(z) }),
-    response: volumeView,
+    body: (z) => z.strictObject({ snapshot: volumeName(z), permanent: permanent(z) }),
+    response: discardView,
   },
   renameVolume: {
     route: 'POST /v1/volumes/:name/rename',

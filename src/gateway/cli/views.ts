@@ -135,6 +135,16 @@ export function removalLine(volume: NonNullable<Output<'removeVolume'>>): string
   return `${line} Undo until ${formatTime(volume.expiresAt)}: archipelago trash restore id:${volume.id}`;
 }
 
+/** Returns the text that follows the result of a revert or a shrink. It is empty if the trash has kept nothing. */
+export function undoText({ id, formerState }: Output<'revertVolume'>): string {
+  if (formerState === undefined) return '';
+  const snapshot = `id:${formerState.id}`;
+  return (
+    ` Its former state is in the trash. Undo until ${formatTime(formerState.expiresAt)}:\n` +
+    `  archipelago trash restore ${snapshot} && archipelago volume revert id:${id} ${snapshot}`
+  );
+}
+
 export function entriesText(count: number): string {
   return plural(count, 'entry', 'entries');
 }

@@ -257,17 +257,9 @@ export const volumeCommands = {
       const { record } = writableVolume(state, id);
       refuseProtected(record, 'reverted');
       const snapshot = volumeOf(state, snapshotId).record;
-      if (snapshot.kind !== 'snapshot' || snapshot.originId !== id) {
-        const hint = 'only its own snapshots can take its place; make a new volume of any other with `volume clone`';
-        throw refusal(
-          'invalid-argument',
-          `${quote(snapshot.name)} is no snapshot of volume ${quote(record.name)}`,
-          hint,
-        );
-      }
+      refuseForeignSnapshot(record, snapshot);
       if (record.owner !== null || epoch !== record.epoch) throw staleEpoch(record, epoch);
-      if (record.hold?.mode === 'locked')
-        throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
+      refuseLocked(record);
       const { lostWrites: _, logEnd: __, disconnected, ...kept } = record;
       const next = nextEpoch(record);
       const reverted: VolumeRecord = {
@@ -366,6 +358,22 @@ export function checkSnapshot(
   checkTime(createdAt);
   checkNew(state, name);
   return volume;
+}
+
+/** Throws unless the volume can be reverted to the snapshot, once it has no owner. */
+export function checkRevert(volume: VolumeRecord, snapshot: VolumeRecord): void {
+  refuseForeignSnapshot(volume, snapshot);
+  refuseLocked(volume);
+}
+
+function refuseForeignSnapshot({ id, name }: VolumeRecord, snapshot: VolumeRecord): void {
+  if (snapshot.kind === 'snapshot' && snapshot.originId === id) return;
+  const hint = 'only its own snapshots can take its place; make a new volume of any other with `volume clone`';
+  throw refusal('invalid-argument', `${quote(snapshot.name)} is no snapshot of volume ${quote(name)}`, hint);
+}
+
+function refuseLocked({ hold, name }: VolumeRecord): void {
+  if (hold?.mode === 'locked') throw refusal('in-use', `volume ${quote(name)} is locked`, 'unlock it first');
 }
 
 /** Throws for the object index, which is not a disk and must keep its name. */

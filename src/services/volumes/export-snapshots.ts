@@ -20,8 +20,8 @@ import { removeRecord } from './removing.ts';
 const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200 };
 /** How long the response to a clone waits for that removal, which then continues without it. */
 const CLONE_REMOVAL_WAIT_MS = 10_000;
-/** The names that `volume export` and `cloneVolume` choose. */
-const GENERATED_NAME = /@(export-[0-9a-f]{8}|clone-.+-\d+-\d+)$/;
+/** The names that `volume export`, `cloneVolume` and `FormerState` choose. */
+const GENERATED_NAME = /@(export-[0-9a-f]{8}|clone-.+-\d+-\d+|before-(revert|shrink)-\d{8}T\d{6}Z(-\d+)?)$/;
 
 export class ExportSnapshots {
   private readonly cluster: ClusterAccess;

@@ -13,6 +13,7 @@ import { acceptanceWarnings, acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { disconnectClients, listClients, settleClientNodes } from './clients.ts';
 import { volumeFamily } from './families.ts';
+import { FormerState } from './former-state.ts';
 import { createIfMissing } from './if-missing.ts';
 import { refuseInUse } from './in-use.ts';
 import { refuseBackupName } from './keeping.ts';
@@ -61,13 +62,17 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         return takeSnapshot(cluster, origin, name, signal);
       }),
     async resizeVolume(input, { signal }) {
-      const record = await resizeVolume(cluster, input, signal);
+      const formerState = input.body.permanent ? undefined : new FormerState(cluster, 'shrink', signal);
+      const record = await resizeVolume(cluster, input, signal, formerState);
       // The caller resizes the guest's disk next, which QEMU refuses until the guest's node has the new size.
       const [view] = await Promise.all([viewVolume(cluster, record), settleClientNodes(cluster, record)]);
-      return view;
+      return { ...view, ...formerState?.result };
     },
-    revertVolume: async ({ name, body }, { signal }) =>
-      volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),
+    async revertVolume({ name, body }, { signal }) {
+      const formerState = body.permanent ? undefined : new FormerState(cluster, 'revert', signal);
+      const record = await revertVolume(cluster, name, body.snapshot, signal, formerState);
+      return { ...volumeView(registry, record), ...formerState?.result };
+    },
     renameVolume: (input, { signal }) => renameAndWarn(cluster, input, signal),
     async labelVolume({ name, body }, { signal }) {
       const view = await labelVolume(cluster, name, body, signal);
@@ -139,6 +144,7 @@ function resizeVolume(
   cluster: ClusterAccess,
   { name, body }: Input<'resizeVolume'>,
   signal: AbortSignal,
+  formerState?: FormerState,
 ): Promise<VolumeRecord> {
   const { size: sizeBytes, ifSize, shrink, force } = body;
   return changeVolume(cluster, { volume: name, signal, discardsData: shrink }, async (change) => {
@@ -149,7 +155,10 @@ function resizeVolume(
     if (sizeBytes < record.sizeBytes) {
       refuseProtected(record, 'shrunk');
       // An import shrinks the volume that it has created while its own client is attached.
-      if (!force && record.kind === 'volume' && record.importer === null) await refuseInUse(cluster, record, 'shrink');
+      if (record.kind === 'volume' && record.importer === null) {
+        if (!force) await refuseInUse(cluster, record, 'shrink');
+        if (shrink && formerState?.isNeededFor(record)) await formerState.keep(change);
+      }
     }
     return change.send('resize', { sizeBytes, shrink, force });
   });

@@ -2,10 +2,11 @@
  * Rolls a volume back to a snapshot. The registry reverts only a volume without an owner, so the owner releases it
  * first. The volume must have no clients, because their caches would no longer match it.
  */
-import { ArchipelagoError, DOUBT_LABEL, refuseReplaced, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, DOUBT_LABEL, refuseReplaced } from '../../base/index.ts';
 import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts';
 import { sealToDiscard } from '../../cluster/sealing.ts';
 import {
+  checkRevert,
   doubtOf,
   isReplaced,
   type Registry,
@@ -14,17 +15,20 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { changeVolume } from './changing.ts';
+import type { FormerState } from './former-state.ts';
 import { refuseInUse } from './in-use.ts';
 import type { VolumeChange } from './volume-change.ts';
 
 /** How long the owner may take to release the volume. */
 const TIMEOUT_MS = 30_000;
 
+/** Without `formerState`, the discarded data is lost even if the trash is on. */
 export async function revertVolume(
   cluster: ClusterAccess,
   name: string,
   snapshotName: string,
   signal?: AbortSignal,
+  formerState?: FormerState,
 ): Promise<VolumeRecord> {
   const snapshot = await cluster.find(snapshotName);
   refuseDoubtful(snapshot);
@@ -38,7 +42,7 @@ export async function revertVolume(
     const { record } = change;
     // An attempt may have succeeded although its response was lost. A second revert would discard later writes.
     const isDone = record.reverted?.snapshotId === snapshot.id && record.reverted.epoch > first.epoch;
-    const reverted = isDone ? record : await attempt(cluster, change, snapshot.id);
+    const reverted = isDone ? record : await attempt(cluster, change, snapshot, formerState);
     // None of the doubtful data is left.
     if (doubtOf(reverted) !== null) await cluster.propose({ type: 'label', id, labels: { [DOUBT_LABEL]: null } });
     return reverted;
@@ -65,13 +69,23 @@ function refuseLeftBehind(registry: Registry, volume: VolumeRecord, snapshot: Vo
   );
 }
 
-async function attempt(cluster: ClusterAccess, change: VolumeChange, snapshotId: VolumeId): Promise<VolumeRecord> {
+async function attempt(
+  cluster: ClusterAccess,
+  change: VolumeChange,
+  snapshot: VolumeRecord,
+  formerState?: FormerState,
+): Promise<VolumeRecord> {
   const { registry } = cluster;
   const { record } = change;
   const { id, epoch, name, owner } = record;
+  const snapshotId = snapshot.id;
   refuseReplaced(record);
   refuseProtected(record, 'reverted');
   await refuseInUse(cluster, record, 'revert');
+  if (record.kind === 'volume' && record.importer === null && formerState?.isNeededFor(record)) {
+    checkRevert(record, snapshot);
+    await formerState.keep(change);
+  }
   // A client that attaches from now on makes a node the owner, under a new epoch.
   if (owner !== null) {
     await change.send('release', {});

@@ -55,11 +55,11 @@ function otherThanOwner(run: Run, { id }: Disk): string {
 function discardsOf(run: Run, { id, kind, name, sizeBytes }: Disk): Record<string, () => Promise<unknown>> {
   const { admin } = run.anyNode();
   const snapshot = run.model.ofKind('snapshot').find(({ originId }) => originId === id)?.name;
-  const body = { size: sizeBytes / 2, shrink: true, force: false };
+  const body = { size: sizeBytes / 2, shrink: true, force: false, permanent: true };
   return {
     remove: () => admin.request('removeVolume', { name }),
     ...(kind === 'volume' && { shrink: () => admin.request('resizeVolume', { name, body }) }),
-    ...(snapshot && { revert: () => admin.request('revertVolume', { name, body: { snapshot } }) }),
+    ...(snapshot && { revert: () => admin.request('revertVolume', { name, body: { snapshot, permanent: true } }) }),
   };
 }
 

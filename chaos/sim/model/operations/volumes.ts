@@ -125,7 +125,8 @@ async function revert(run: Run): Promise<void> {
   if (origin === undefined) return;
   const volume = model.disks.get(origin.originId!)!;
   run.note('revert', `${volume.name} to ${origin.name}`);
-  const request = run.anyNode().admin.request('revertVolume', { name: volume.name, body: { snapshot: origin.name } });
+  const body = { snapshot: origin.name, permanent: true };
+  const request = run.anyNode().admin.request('revertVolume', { name: volume.name, body });
   if (volume.isProtected) return run.expectRefusal(request, 'conflict');
   if ((await run.attempt(request, run.mayFail('write'))) === FAILED) return;
   volume.logId = logOf(run.registry.byId(volume.id)!);
@@ -137,7 +138,7 @@ async function revert(run: Run): Promise<void> {
 export async function resize(run: Run, volume: Disk, size: number): Promise<void> {
   if (size === volume.sizeBytes) return;
   run.note(size > volume.sizeBytes ? 'grow' : 'shrink', `${volume.name} to ${size / BLOCK_BYTES} blocks`);
-  const body = { size, shrink: true, force: false };
+  const body = { size, shrink: true, force: false, permanent: true };
   const request = run.anyNode().admin.request('resizeVolume', { name: volume.name, body });
   if (volume.isProtected && size < volume.sizeBytes) return run.expectRefusal(request, 'conflict');
   const result = await run.attempt(request, run.mayFail('write'));

@@ -97,7 +97,7 @@ export async function resize(site: Site): Promise<void> {
   if (volume === undefined || size === volume.image.sizeBytes) return;
   site.note(size > volume.image.sizeBytes ? 'grow' : 'shrink', `${volume.name} to ${size}`);
   await site.change(async () => {
-    const body = { size, shrink: true, force: false };
+    const body = { size, shrink: true, force: false, permanent: true };
     await site.succeed(site.anyNode().admin.request('resizeVolume', { name: volume.name, body }));
     volume.image = resized(volume.image, size);
   });

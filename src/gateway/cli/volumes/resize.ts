@@ -6,20 +6,22 @@
  * comes first, the command fails instead of absorbing that one.
  */
 import { type Command, Option } from 'commander';
-import type { VolumeView } from '../../../api/admin.ts';
+import type { Output, VolumeView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { parseArgument } from '../../../api/text/arguments.ts';
 import { parseNewSize } from '../../../api/text/quantities.ts';
 import { ArchipelagoError, refuseProblem, sizeProblem } from '../../../base/index.ts';
+import { warn } from '../../../terminal/output.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { parseSize } from '../options/sizes.ts';
 import { checkedName } from '../options/volume-names.ts';
-import { resizeLine } from '../views.ts';
+import { resizeLine, undoText } from '../views.ts';
 
 interface ResizeOptions {
   size: string;
   shrink?: true;
   force?: true;
+  permanent?: true;
 }
 
 export function addResizeCommand(volume: Command, session: CliSession): void {
@@ -35,8 +37,9 @@ export function addResizeCommand(volume: Command, session: CliSession): void {
         '--size <size>',
         'new size, such as 10G or 1.5TiB (powers of 1024), or +SIZE to grow by that much',
       ).makeOptionMandatory(),
-      new Option('--shrink', 'allow a smaller size; data beyond the new end is lost'),
+      new Option('--shrink', 'allow a smaller size; only the trash, if it is on, keeps the data beyond the new end'),
       new Option('--force', 'shrink even if clients are attached; their I/O beyond the new end fails'),
+      new Option('--permanent', 'do not keep the state before a shrink in the trash'),
     ],
     examples: [
       'volume resize disk1 --size 20G',
@@ -44,8 +47,13 @@ export function addResizeCommand(volume: Command, session: CliSession): void {
       'volume resize disk1 --size 5G --shrink',
     ],
     async run({ args, options, api }) {
-      const view = await (options.size.startsWith('+') ? growBy : resizeTo)(api, checkedName(args[0]!), options);
-      return { json: view, text: resizeLine(view) };
+      const view: Output<'resizeVolume'> = await (options.size.startsWith('+') ? growBy : resizeTo)(
+        api,
+        checkedName(args[0]!),
+        options,
+      );
+      warn(view.warnings);
+      return { json: view, text: resizeLine(view) + undoText(view) };
     },
   });
 }
@@ -55,7 +63,8 @@ async function resizeTo(api: AdminRequest, name: string, options: ResizeOptions)
     throw new ArchipelagoError('invalid-argument', `--size '${options.size}' is not a size`, {
       hint: 'to shrink a volume, give its new size and --shrink',
     });
-  const body = { size: parseSize(options.size), shrink: options.shrink === true, force: options.force };
+  const { shrink = false, force, permanent } = options;
+  const body = { size: parseSize(options.size), shrink, force, permanent };
   // Only a size with a fraction can be taken for a rounded one.
   if (options.size.includes('.')) {
     const current = await api('volumeInfo', { name });

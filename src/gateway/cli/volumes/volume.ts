@@ -10,7 +10,15 @@ import { repeatable } from '../options/repeated-options.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
 import { removeEach } from '../removals.ts';
-import { checkReport, disconnectLine, migrationLine, removalLine, volumeLine, volumeSheet } from '../views.ts';
+import {
+  checkReport,
+  disconnectLine,
+  migrationLine,
+  removalLine,
+  undoText,
+  volumeLine,
+  volumeSheet,
+} from '../views.ts';
 import { addLockCommands } from './locks.ts';
 import { addResizeCommand } from './resize.ts';
 import { addUriCommand } from './uri.ts';
@@ -75,18 +83,21 @@ function addInspectCommands(volume: Command, session: CliSession): void {
 }
 
 function addModifyCommands(volume: Command, session: CliSession): void {
-  addLeaf(volume, session, {
+  addLeaf<{ permanent?: true }>(volume, session, {
     usage: 'revert <volume> <snapshot>',
     summary: 'Roll a volume back to a snapshot',
     details:
-      'A rollback discards all writes since the snapshot; take another snapshot first to keep them. No data is ' +
-      'copied, and the volume keeps its name, id and labels. It fails while clients are attached, so stop the VM ' +
-      'first.',
+      'A rollback discards all writes since the snapshot. If the trash is on, it keeps the former state as a ' +
+      'snapshot. No data is copied, and the volume keeps its name, id and labels. It fails while clients are ' +
+      'attached, so stop the VM first.',
+    options: [new Option('--permanent', 'do not keep the former state in the trash')],
     examples: ['volume revert disk1 disk1@clean'],
-    async run({ args, api }) {
-      const body = { snapshot: checkedName(args[1]!, 'snapshot') };
+    async run({ args, options, api }) {
+      const body = { snapshot: checkedName(args[1]!, 'snapshot'), permanent: options.permanent };
       const view = await api('revertVolume', { name: checkedName(args[0]!, 'volume'), body });
-      return { json: view, text: `${volumeLine('Reverted', view).slice(0, -1)}, to '${visible(body.snapshot)}'.` };
+      warn(view.warnings);
+      const line = `${volumeLine('Reverted', view).slice(0, -1)}, to '${visible(body.snapshot)}'.`;
+      return { json: view, text: line + undoText(view) };
     },
   });
   addLeaf<{ force?: true }>(volume, session, {

@@ -210,4 +210,7 @@ export async function volumesOf(cluster: Cluster, prefix: string, list = ['volum
   return own.map((name) => name.slice(prefix.length + 1)).sort();
 }
 
-export const trashOf = (cluster: Cluster, prefix: string) => volumesOf(cluster, prefix, ['trash', 'ls']);
+export async function trashOf(cluster: Cluster, prefix: string): Promise<string[]> {
+  // Each rollback leaves such an entry.
+  return (await volumesOf(cluster, prefix, ['trash', 'ls'])).filter((name) => !name.includes('@before-revert-'));
+}

@@ -29,12 +29,13 @@ export const migrations = signal<ReadonlyMap<string, string>>(new Map());
 
 export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
   const resize = async (size: number, shrink: boolean, force: boolean) => {
-    const { name, clients, unresponsiveNodes } = await api('resizeVolume', {
+    const { name, clients, unresponsiveNodes, formerState } = await api('resizeVolume', {
       name: await addressOf(volume),
       body: { size, shrink, force },
     });
     const mayHaveClients = clients > 0 || unresponsiveNodes !== undefined;
-    toast(`Resized ${name} to ${formatBytes(size)}.${mayHaveClients ? ' Clients see that when they reconnect.' : ''}`);
+    const seen = mayHaveClients ? ' Clients see that when they reconnect.' : '';
+    toast(`Resized ${name} to ${formatBytes(size)}.${seen}${formerState ? ' Its former state is in the trash.' : ''}`);
   };
   const submit = async (values: FormValues) => {
     const current = await fetchInfo(volume.id);

@@ -83,8 +83,9 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
   const only = snapshots.length === 1 ? snapshots[0] : undefined;
   const submit = async (values: FormValues) => {
     const snapshot = only ?? snapshots.find((each) => each.id === values['snapshot'])!;
-    await api('revertVolume', { name: await addressOf(volume), body: { snapshot: await addressOf(snapshot) } });
-    toast(`Reverted ${volume.name} to ${snapshot.name}.`);
+    const body = { snapshot: await addressOf(snapshot) };
+    const { formerState } = await api('revertVolume', { name: await addressOf(volume), body });
+    toast(`Reverted ${volume.name} to ${snapshot.name}.${formerState ? ' Its former state is in the trash.' : ''}`);
   };
   const options: FieldOption[] = snapshots.map(({ id, name, createdAt }) => [
     id,
