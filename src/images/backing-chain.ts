@@ -6,12 +6,15 @@ import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
-import { ArchipelagoError, EMPTY, isSystemError } from '../base/index.ts';
+import { ArchipelagoError, abbreviate, EMPTY, isSystemError } from '../base/index.ts';
 import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, SIGNATURE_BYTES } from './formats.ts';
 import { referencesOf, type VmdkExtent } from './references.ts';
 
 /** Maximum length of a backing chain. A longer one is treated as a cycle. */
 const MAX_DEPTH = 64;
+/** A damaged or hostile header can have a name of megabytes. */
+const MAX_PATH_CHARACTERS = 4096;
+const MAX_SHOWN_CHARACTERS = 300;
 const SECTOR_BYTES = 512;
 
 export interface DiskImage {
@@ -103,14 +106,16 @@ export class ImageTree {
     if (format === 'raw') return { driver: 'raw', file: fileNode(path) };
     throw new ArchipelagoError(
       'invalid-argument',
-      `the backing file ${path} has the format ${format}, which cannot be imported`,
+      `the backing file ${path} has the format ${abbreviate(format, MAX_SHOWN_CHARACTERS)}, which cannot be imported`,
     );
   }
 
   /** Returns the real path of a file that an image refers to, or throws if it is not allowed. */
   private async resolveAllowed({ what, path }: DiskImage, role: string, name: string): Promise<string> {
     const { allowedDirectory } = this;
-    const named = `${what} refers to ${role}, '${name}'`;
+    const named = `${what} refers to ${role}, '${abbreviate(name, MAX_SHOWN_CHARACTERS)}'`;
+    if (name.length > MAX_PATH_CHARACTERS)
+      throw new ArchipelagoError('corrupt', `${named}, which is longer than any path`);
     if (allowedDirectory === null) {
       throw new ArchipelagoError('conflict', `${named}, but only the image itself may be read`, {
         reason: 'backing-file',

@@ -195,6 +195,15 @@ function sendError(thrown: unknown, request: FastifyRequest, reply: FastifyReply
 function toApiError(thrown: unknown): ArchipelagoError {
   if (thrown instanceof ArchipelagoError) return thrown;
   const { statusCode, code, message } = thrown as { statusCode?: number; code?: string; message?: string };
+  if (code === 'FST_ERR_CTP_BODY_TOO_LARGE') {
+    return new ArchipelagoError(
+      'invalid-argument',
+      `the request body is too large: the limit is ${MAX_BODY_BYTES} bytes`,
+      {
+        hint: 'the admin API takes only settings; data goes through NBD or the object gateway',
+      },
+    );
+  }
   if (typeof code === 'string' && code.startsWith('FST_') && (statusCode ?? 400) < 500) {
     return new ArchipelagoError('invalid-argument', message ?? 'the request is malformed', {
       hint: "send JSON with the header 'content-type: application/json'",

@@ -11,6 +11,8 @@ import { deletionLabel } from './trash.ts';
 export const MAX_REMOVED = 10_000;
 /** Names of 256 and 1024 bytes, percent-encoded, and two slashes. */
 const MAX_LINE_BYTES = 3 * (256 + 1024) + 2;
+/** Blank lines do not count as names, so they need their own limit. */
+const MAX_BLANK_BYTES = 2 ** 20;
 const BYTE_ORDER_MARK = '\xef\xbb\xbf';
 const WHITE_SPACE = ' \t\v\f\r';
 
@@ -87,13 +89,19 @@ function parseTarget(line: string): core.DeleteTarget | null {
 /** Each character of a line is one byte, as `decoded` expects. */
 async function* linesOf(context: core.RequestContext, body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let rest = '';
+  let blankBytes = 0;
   for await (const piece of body) {
     await core.takeTurn(context);
     const lines = (rest + Buffer.from(piece).toString('latin1')).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length > MAX_LINE_BYTES)
       throw new ArchipelagoError('invalid-argument', 'a line of the request body is longer than any valid name');
-    for (const line of lines) if (trimmed(line) !== '') yield trimmed(line);
+    for (const line of lines) {
+      if (trimmed(line) !== '') yield trimmed(line);
+      else blankBytes += line.length + 1;
+    }
+    if (blankBytes > MAX_BLANK_BYTES)
+      throw new ArchipelagoError('invalid-argument', 'the request body has more than 1 MiB of blank lines');
   }
   if (trimmed(rest) !== '') yield trimmed(rest);
 }

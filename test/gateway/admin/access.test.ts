@@ -121,6 +121,14 @@ longOnly(it)('limits the length of every error, and keeps its start and its end'
   }
 });
 
+it('names the limit of a body that exceeds it', async () => {
+  const served = await serve();
+  onTestFinished(() => served.stop());
+  const headers = { 'content-type': 'application/json', 'content-length': String(2 ** 20 + 1) };
+  const { json } = await ask(served.socketPath, 'POST', '/v1/volumes', '{', headers);
+  expect(json.error).toMatchObject({ code: 'invalid-argument', message: expect.stringContaining('1048576 bytes') });
+});
+
 it.each([
   ['nested arrays', `${'['.repeat(10_000)}${']'.repeat(10_000)}`],
   ['nested labels', `{"name":"disk","size":512,"labels":${'{"a":'.repeat(10_000)}1${'}'.repeat(10_001)}`],

@@ -360,5 +360,7 @@ describe('a bulk delete', () => {
     expect(await read('')).toBe('snapshots\n');
     expect(await status(ask('POST', '?bulk-delete', { user: 'carl', body: 'box' }))).toBe(403);
     expect(await status(ask('POST', '?bulk-delete', { body: 'x\n'.repeat(10_001) }))).toBe(413);
+    const blankLines = `${' '.repeat(1023)}\n`.repeat(1025);
+    expect(await status(ask('POST', '?bulk-delete', { body: blankLines }))).toBe(400);
   });
 });
