@@ -62,7 +62,7 @@ export class Client {
   }
 
   async revert(name: string, snapshot: string): Promise<void> {
-    await this.cluster.until(this.admin.request('revertVolume', { name, body: { snapshot } }));
+    await this.cluster.until(this.admin.request('revertVolume', { name, body: { snapshot, permanent: true } }));
     this.contents.disks.set(name, structuredClone(this.disk(snapshot)));
   }
 
@@ -70,7 +70,10 @@ export class Client {
     const disk = this.disk(name);
     disk.sizeBytes = blocks * BLOCK_BYTES;
     await this.cluster.until(
-      this.admin.request('resizeVolume', { name, body: { size: disk.sizeBytes, shrink: true, force: false } }),
+      this.admin.request('resizeVolume', {
+        name,
+        body: { size: disk.sizeBytes, shrink: true, force: false, permanent: true },
+      }),
     );
     for (const offset of disk.sectors.keys()) if (offset >= disk.sizeBytes) disk.sectors.set(offset, [0]);
   }
@@ -152,7 +155,9 @@ export class Client {
   async cloneFromObject(name: string, value: number): Promise<void> {
     await this.upload(name, value);
     await this.cluster.until(
-      this.admin.request('cloneFile', { body: { file: `/${ACCOUNT}/${CONTAINER}/${name}`, name, format: 'raw' } }),
+      this.admin.request('cloneFile', {
+        body: { file: `/${ACCOUNT}/${CONTAINER}/${name}`, name, account: ACCOUNT, format: 'raw' },
+      }),
     );
     const sectors = new Map([0, SECTOR_BYTES].map((offset) => [offset, [value]]));
     this.contents.disks.set(name, { sizeBytes: 2 * SECTOR_BYTES, sectors });

@@ -1,5 +1,4 @@
 /** The schema of `node.toml`. A test keeps docs/reference/configuration.md equal to it. */
-import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
@@ -11,6 +10,7 @@ import {
   isLoopback,
   isSystemError,
   nodeNameProblem,
+  readSmallFile,
   withoutTrailingSlashes,
   zoneProblem,
 } from '../base/index.ts';
@@ -123,8 +123,12 @@ const httpSchema = z.strictObject({
     .describe('A file with a token that has the role admin on TCP, besides those of `token create`'),
   cert: path
     .optional()
-    .describe('The TLS certificate chain for TCP, in PEM. Without it the token is sent in clear text'),
+    .describe('The TLS certificate chain for TCP, in PEM. Without it, a non-loopback address serves only readers'),
   key: path.optional().describe('The private key of `cert`, in PEM'),
+  insecure: z
+    .boolean()
+    .default(false)
+    .describe('Serve all roles on a non-loopback address without TLS. Tokens and keys are then sent in clear text'),
 });
 
 const publicUrl = z
@@ -401,6 +405,7 @@ export interface NodeConfig
     access: SocketAccess;
     listen: (HostPort & { tls: TlsFiles | null }) | null;
     tokenFile: string | null;
+    insecure: boolean;
   };
   /** Null if this node runs no object gateway. */
   objects:
@@ -428,7 +433,7 @@ export interface NodeConfig
 export function loadConfig(file: string): NodeConfig {
   let text: string;
   try {
-    text = readFileSync(file, 'utf8');
+    text = readSmallFile(file).toString();
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `cannot read ${file}`);
     const hint = 'it is the node.toml in the directory of a node; see docs/reference/configuration.md';
@@ -489,6 +494,7 @@ function resolveConfig(given: NodeFile, file: string): NodeConfig {
       access: accessOf(given.http),
       listen: served(given.http),
       tokenFile: given.http.tokenFile === undefined ? null : absolute(given.http.tokenFile),
+      insecure: given.http.insecure,
     },
     objects: objects && {
       ...objects,
