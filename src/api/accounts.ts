@@ -134,9 +134,11 @@ export const accountOperations = {
         member: flag(z, 'create a restricted user, limited to what ACLs, bucket policies and shares grant'),
         key: userKey(z),
         reuse: flag(z, 'take over the objects, metadata and volumes of an account that has no user'),
+        newAccount: z.boolean().optional().describe('fail with `exists` if the account has a user; since 0.8.0'),
       }),
     response: (z) =>
       keyView(z).extend({
+        accountExisted: z.literal(true).exactOptional().describe('only if the account had another user'),
         warnings: z.array(z.string()).exactOptional().describe('only if the URLs do not respond'),
       }),
   },

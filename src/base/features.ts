@@ -10,6 +10,8 @@ export const FEATURES = {
   conditionalClose: 8,
   /** A snapshot records the lengths of its block files in a local store, so that a truncated one is an error. */
   recordedLengths: 8,
+  /** Of two concurrent requests that create the same account, the registry refuses the second. */
+  firstUsers: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

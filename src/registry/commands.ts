@@ -4,7 +4,7 @@
  */
 
 import type { z } from 'zod';
-import { type ErrorResponse, PAST_FEATURES } from '../base/index.ts';
+import { type ErrorResponse, FEATURES, PAST_FEATURES } from '../base/index.ts';
 import { accessCommands } from './accounts/access.ts';
 import { accountCommands } from './accounts/accounts.ts';
 import { accountCopyCommands } from './accounts/copies.ts';
@@ -129,6 +129,7 @@ export function levelOf(command: Command): number {
   if (command.type === 'addRestoredUsers' && command.users.some(hasPeopleFields)) return PAST_FEATURES.people;
   if ((command.type === 'createToken' || command.type === 'restoreToken') && hasBucketFields(command.token))
     return PAST_FEATURES.tokenBuckets;
+  if (command.type === 'addUser' && command.isFirst) return FEATURES.firstUsers;
   if (command.type === 'addUser' && hasKeyFields(command.user)) return PAST_FEATURES.namedKeys;
   if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return PAST_FEATURES.namedKeys;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;

@@ -4,6 +4,7 @@ export type { Publisher } from './accounts/publishing.ts';
 export { isSignedOut } from './accounts/sessions.ts';
 export { isAccountOpen, isBlocked, isSuspended, withoutCredentials } from './accounts/suspensions.ts';
 export type { Token } from './accounts/tokens.ts';
+export { accountExists } from './accounts/users.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { propose } from './client.ts';

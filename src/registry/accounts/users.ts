@@ -14,12 +14,16 @@ const HEX_256 = /^[0-9a-f]{64}$/;
 const identity = { account: z.string(), name: z.string() };
 
 export const userCommands = {
-  /** `tokenSecret` is used only with the cluster's first user. It signs all tokens from then on. */
+  /**
+   * `tokenSecret` is used only with the cluster's first user. It signs all tokens from then on. With `isFirst`, from
+   * level 8 on, the account must have no user.
+   */
   addUser: command(
-    { user: userRecord, tokenSecret: z.string() },
+    { user: userRecord, tokenSecret: z.string(), isFirst: z.literal(true).exactOptional() },
     userRecord,
-    (state, { user, tokenSecret }) => {
+    (state, { user, tokenSecret, isFirst }) => {
       checkNewUser(user, tokenSecret);
+      if (isFirst && state.hasUsers(user.account)) throw accountExists(user.account);
       if (state.user(user) !== undefined) {
         throw refusal(
           'exists',
@@ -101,6 +105,13 @@ export const userCommands = {
     PAST_FEATURES.accountClones,
   ),
 };
+
+export const accountExists = (account: string) =>
+  refusal(
+    'exists',
+    `account ${quote(account)} already exists`,
+    'choose another account name; to give another user access to its data, add --user NAME',
+  );
 
 /** Returns the user with a new default key, and without named keys. */
 export function withOnlyKey({ keys: _, ...user }: User, keyHash: string, changedAtMs: number): User {

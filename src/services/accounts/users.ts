@@ -4,7 +4,7 @@ import type { KeyView, S3KeysView, UserView } from '../../api/admin.ts';
 import type { AdminHandlers } from '../../api/handlers.ts';
 import type { GatewayProbe } from '../../api/probes.ts';
 import { gatewayWarning } from '../../api/text/gateway-warning.ts';
-import { ArchipelagoError, pause } from '../../base/index.ts';
+import { ArchipelagoError, pause, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { confirmRevocation, type RevocationOptions } from '../../cluster/revocations.ts';
 import { filesUrl, gatewayUrl } from '../../daemon/announced.ts';
@@ -20,7 +20,7 @@ import {
   s3KeysOf,
 } from '../../objects/control-process.ts';
 import { beforeUserRemoval } from '../../recovery/adoption/lost-users.ts';
-import type { User } from '../../registry/index.ts';
+import { accountExists, type User } from '../../registry/index.ts';
 import type { AccountRemoval } from './removal.ts';
 
 const SECRET_BYTES = 32;
@@ -78,24 +78,28 @@ export function userHandlers(
       return registry.users().map(userView);
     },
     async addUser({ body }) {
-      const { account, user: name, operator, member } = body;
+      const { account, user: name, operator, member, newAccount } = body;
       if (operator && member)
         throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
       const role = operator ? 'operator' : member ? 'member' : 'owner';
       const { key, keyHash } = await prepareKey(body.key);
+      let accountExisted = false;
       const view = await issueKey(key, async () => {
+        accountExisted = registry.usersOf(account).length > 0;
+        if (newAccount && accountExisted) throw accountExists(account);
         const identity = registry.account(account);
         // Without `reuse`, the registry refuses the user of a reserved account.
         if (!identity?.reserved) await removal.prepareForUser(account, name, body.reuse);
         const user = { account, name, role, keyHash, changedAtMs: now() } as const;
         if (identity?.reserved && body.reuse) return addToRestored(cluster, identity.accountId, user);
-        return cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() });
+        const isFirst = newAccount && supports(registry.level, 'firstUsers');
+        return cluster.propose({ type: 'addUser', user, tokenSecret: newSecret(), ...(isFirst && { isFirst }) });
       });
       // The caller may use the URL in the response at once.
       await gatewayStarted?.();
       const probe = gatewayProbe?.();
       const warning = probe && gatewayWarning(config.name, probe);
-      return { ...view, ...(warning && { warnings: [warning] }) };
+      return { ...view, ...(accountExisted ? { accountExisted } : {}), ...(warning && { warnings: [warning] }) };
     },
     async changeKey({ account, user: name, body }) {
       const { key, keyHash } = await prepareKey(body.key);

@@ -5,6 +5,7 @@ import { ACCOUNT_LABEL, USERS_LOST_LABEL } from '../../../src/base/index.ts';
 import { REVOCATION_MS } from '../../../src/objects/auth/authentication.ts';
 import { ExpirySweep } from '../../../src/objects/index/expiry-sweep.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
+import { FLOOR_LEVEL, LATEST_LEVEL } from '../../../src/registry/index.ts';
 import type { Request, RequestHeaders } from '../../gateway/swift/client.ts';
 import { settle } from '../../objects/support.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';
@@ -355,4 +356,25 @@ describe('after a recovery that has lost users', () => {
     await loseUsers(1000);
     await expect(cluster.addUser('demo:bob')).rejects.toMatchObject({ code: 'exists' });
   });
+});
+
+describe.each([FLOOR_LEVEL, LATEST_LEVEL])('`newAccount` at level %d', (level) => {
+  const create = ({ admin }: AccountCluster, user: string) =>
+    admin.request('addUser', { body: { account: 'lab', user, newAccount: true } });
+
+  it('issues no key for an account that has a user', async () => {
+    const cluster = await newAccountCluster(level);
+    expect(await create(cluster, 'admin')).not.toHaveProperty('accountExisted');
+    for (const user of ['admin', 'other'])
+      await expect(create(cluster, user)).rejects.toMatchObject({ message: 'account "lab" already exists' });
+    const added = await cluster.admin.request('addUser', { body: { account: 'lab', user: 'other' } });
+    expect(added.accountExisted).toBe(true);
+  });
+});
+
+it('of two concurrent requests for a new account, one fails', async () => {
+  const { admin, registry } = await newAccountCluster();
+  const create = (user: string) => admin.request('addUser', { body: { account: 'lab', user, newAccount: true } });
+  await Promise.allSettled([create('anna'), create('bob')]);
+  expect(registry.usersOf('lab')).toHaveLength(1);
 });

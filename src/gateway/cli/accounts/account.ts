@@ -2,8 +2,9 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import type { AccountView, UserView } from '../../../api/admin.ts';
+import type { AccountView, Contract, UserView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
+import { type ClientInput, violatesSchema } from '../../../api/operation.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
@@ -25,15 +26,16 @@ const keyOption = () =>
 
 export function addAccountCommands(program: Command, session: CliSession): void {
   const account = addGroup(program, 'account', 'Manage object storage accounts and users');
-  addLeaf<{ user: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
+  addLeaf<{ user?: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
     usage: 'create <account>',
     summary: 'Create an account, or add a user to one, and print the key',
     details:
+      'Without --user, the account must be new. ' +
       'The key is shown only once; `account s3` prints the S3 keys again. ' +
       'By default the user is an account admin, with full access to the account. ' +
       'The command waits up to 30 s for the object gateway, and warns if its URLs do not respond.',
     options: [
-      new Option('--user <name>', 'user name').default(FIRST_USER),
+      new Option('--user <name>', `user name, also for an existing account (default: ${FIRST_USER})`),
       new Option('--operator', 'create a superuser, with access to all accounts and snapshots'),
       new Option(
         '--member',
@@ -50,15 +52,17 @@ export function addAccountCommands(program: Command, session: CliSession): void 
     async run({ args, options, api }) {
       const body = {
         account: args[0]!,
-        user: options.user,
+        user: options.user ?? FIRST_USER,
         operator: options.operator === true,
         member: options.member === true,
         key: keyFrom(options.keyFile),
         reuse: options.reuse,
       };
-      const view = await api('addUser', { body });
+      const mustBeNew = options.user === undefined && !options.reuse;
+      const view = await (mustBeNew ? createAccount(api, body) : api('addUser', { body }));
       warn(view.warnings);
-      return { json: view, text: keySheet(view) };
+      const notice = view.accountExisted ? `Added user ${view.user} to the existing account ${view.account}.\n\n` : '';
+      return { json: view, text: notice + keySheet(view) };
     },
   });
   addLeaf<{ all?: true }>(account, session, {
@@ -98,6 +102,14 @@ export function addAccountCommands(program: Command, session: CliSession): void 
   addSuspensionCommands(account, session);
   addSsoCommands(account, session);
   addRemoveCommand(account, session);
+}
+
+/** During a rolling upgrade, a node of version 0.7.0 refuses the field `newAccount`. */
+function createAccount(api: AdminRequest, body: ClientInput<Contract['addUser']>['body']) {
+  return api('addUser', { body: { ...body, newAccount: true } }).catch((error: unknown) => {
+    if (!(error instanceof ArchipelagoError && violatesSchema(error))) throw error;
+    return api('addUser', { body });
+  });
 }
 
 function addRemoveCommand(account: Command, session: CliSession): void {

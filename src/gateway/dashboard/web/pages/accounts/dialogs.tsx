@@ -32,7 +32,9 @@ export const fullName = ({ account, user }: Pick<UserView, 'account' | 'user'>) 
 export function addUser(existing: AccountView | null, changed: Changed): void {
   const onSubmit = async ({ account = existing?.account, user, rights, reuse }: FormValues) => {
     const flags = { operator: rights === 'operator', member: rights === 'member', reuse: reuse === 'on' };
-    showKey(await api('addUser', { body: { account: account!, user: user!, ...flags } }));
+    showKey(
+      await api('addUser', { body: { account: account!, user: user!, ...flags, newAccount: existing === null } }),
+    );
     await changed();
   };
   const title = existing === null ? 'Create an account' : `Add a user to ${existing.account}`;
