@@ -42,11 +42,11 @@ export const volumeView = (z: Zod) =>
     allocatedBytes: z
       .number()
       .nullable()
-      .describe('mapped blocks, shared ones included; counts whole blocks, so it can exceed `size`; null on a timeout'),
+      .describe('mapped blocks, shared ones included; counts whole blocks, so it can exceed `size`; null if unknown'),
     allocatedBytesOutdated: z
       .literal(true)
       .optional()
-      .describe('only while the count may lack the last writes of the previous owner'),
+      .describe('only until a new owner has replayed the journal of the previous one; the count is then null'),
     limits: z
       .object({ iops: z.number(), bandwidth: z.number().describe('bytes per second'), burstSeconds: z.number() })
       .exactOptional()

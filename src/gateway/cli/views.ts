@@ -57,7 +57,7 @@ function uncountedText(nodes: readonly string[]): string {
   return `${nodes.join(', ')} did not respond, and may have clients that are not counted`;
 }
 
-const OUTDATED = ' (without the last changes of the previous owner)';
+const OUTDATED = ' (unknown until a node opens the volume; it may have data)';
 
 /** `attached` is present only in the response for a single volume. */
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {

@@ -37,8 +37,10 @@ export function gatherStats(responses: readonly (readonly VolumeStats[])[]): Map
 export function volumeView(registry: Registry, record: VolumeRecord, stats?: GatheredStats): VolumeView {
   assert(record.kind !== 'table', 'the object index has no volume view');
   const reported = stats?.get(record.id);
-  const blocks =
-    record.kind === 'snapshot' ? (record.root?.blocks ?? 0) : (reported?.blocks ?? record.root?.blocks ?? 0);
+  // The header in the store lacks the journal of the previous owner, which may have all of the volume's data.
+  const isOutdated = reported?.isOutdated || (record.owner === null && !record.clean);
+  const stored = record.root?.blocks ?? 0;
+  const blocks = record.kind === 'snapshot' ? stored : isOutdated ? UNKNOWN : (reported?.blocks ?? stored);
   return {
     name: record.name,
     id: String(record.id),
@@ -56,7 +58,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
             blocks * record.blockSizeBytes,
             Math.ceil(record.sizeBytes / record.blockSizeBytes) * record.blockSizeBytes,
           ),
-    ...((reported?.isOutdated || (record.owner === null && !record.clean)) && { allocatedBytesOutdated: true }),
+    ...(isOutdated && { allocatedBytesOutdated: true }),
     ...(record.limits && { limits: record.limits }),
     createdAt: record.createdAt,
     labels: { ...record.labels },

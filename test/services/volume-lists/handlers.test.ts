@@ -105,7 +105,9 @@ test('each order covers all pages, with ties in name order and unknown values la
   schedule('snapshot', GOLD);
   live.stats = [
     { id: a.id, clients: 1, blocks: -1 },
+    { id: b.id, clients: 0, blocks: 0 },
     { id: c.id, clients: 2, blocks: 3 },
+    { id: d.id, clients: 0, blocks: 0 },
   ];
   live.rates = [{ id: String(b.id), readIops: 0, writeIops: 5 }];
   for (const [sort, asc, desc] of [

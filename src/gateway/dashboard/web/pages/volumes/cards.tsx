@@ -106,7 +106,8 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
   );
 }
 
-export function SpaceCard({ volume: { id, kind, size, allocatedBytes } }: { volume: VolumeInfoView }) {
+export function SpaceCard({ volume }: { volume: VolumeInfoView }) {
+  const { id, kind, size, allocatedBytes } = volume;
   const usage = useSignal<UsageView | null>(null);
   const isMeasuring = useSignal(false);
   const measure = async () => {
@@ -122,7 +123,9 @@ export function SpaceCard({ volume: { id, kind, size, allocatedBytes } }: { volu
   const text = isMeasuring.value ? 'Measuring…' : usage.value ? 'Measure again' : 'Measure';
   const items: Stat[] = [
     ['Size', formatBytes(size), 'as clients see it'],
-    ['Allocated', formatBytes(allocatedBytes === null ? null : Math.min(allocatedBytes, size)), 'in whole blocks'],
+    allocatedBytes === null
+      ? ['Allocated', formatBytes(null), volume.allocatedBytesOutdated ? 'unknown until its next open' : 'unknown']
+      : ['Allocated', formatBytes(Math.min(allocatedBytes, size)), 'in whole blocks'],
     ['Exclusive', formatBytes(usage.value?.exclusiveBytes), 'a removal frees it'],
     ['Shared', formatBytes(usage.value?.sharedBytes), 'others use it too'],
   ];
