@@ -217,6 +217,12 @@ export const volumeOperations = {
       z.strictObject({
         ifExists: queryFlag(z, 'return null if it does not exist'),
         permanent: queryFlag(z, 'bypass the trash'),
+        minRetentionMs: z.coerce
+          .number()
+          .int()
+          .min(1)
+          .optional()
+          .describe('fail with `conflict` unless the trash keeps it at least this long; since 0.8.0'),
       }),
     response: (z) =>
       volumeView(z)

@@ -53,6 +53,13 @@ export const formatDuration = formatter((ms) => {
   return ms < 48 * 3_600_000 ? `${Math.floor(ms / 3_600_000)} h` : `${Math.round(ms / 86_400_000)} days`;
 });
 
+/** Like `formatDuration`, for a setting, which must not be rounded: 60 h, 90 min, 7 days */
+export function exactDuration(ms: number): string {
+  if (ms >= 48 * 3_600_000 && ms % 86_400_000 === 0) return `${ms / 86_400_000} days`;
+  if (ms % 3_600_000 === 0) return `${ms / 3_600_000} h`;
+  return ms % 60_000 === 0 ? `${ms / 60_000} min` : `${ms / 1000} s`;
+}
+
 /** just now, 5 min ago, in 3 h */
 export function formatRelative(timeMs: number, nowMs: number): string {
   const ageMs = nowMs - timeMs;

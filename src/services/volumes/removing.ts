@@ -22,10 +22,10 @@ export function removeVolume(
 ): Promise<Output<'removeVolume'>> {
   const { registry } = cluster;
   return changeVolume(cluster, { volume: name, signal, discardsData: true }, async (change) => {
-    const { retentionMs } = registry.trash();
+    const retentionMs = query.permanent || change.record.importer !== null ? 0 : registry.trash().retentionMs;
+    if (retentionMs < (query.minRetentionMs ?? 0)) throw retentionTooShort(change.record, retentionMs);
     const warnings = warningsOf(cluster, change.record);
-    if (query.permanent || retentionMs === 0 || change.record.importer !== null)
-      return { ...(await attempt(cluster, change, {})), ...warnings };
+    if (retentionMs === 0) return { ...(await attempt(cluster, change, {})), ...warnings };
     const removedAt = cluster.now();
     const view = await attempt(cluster, change, { trash: { removedAt, retentionMs } });
     return { ...view, ...warnings, expiresAt: new Date(Date.parse(removedAt) + retentionMs).toISOString() };
@@ -33,6 +33,13 @@ export function removeVolume(
     const isMissing = ArchipelagoError.from(error, 'removing').code === 'not-found' && !registry.byName(name);
     if (query.ifExists && isMissing) return null;
     throw error;
+  });
+}
+
+function retentionTooShort({ kind, name }: VolumeRecord, retentionMs: number): ArchipelagoError {
+  const cause = retentionMs === 0 ? 'the trash would not keep it' : 'the retention of the trash has become shorter';
+  return new ArchipelagoError('conflict', `${kind} '${name}' was not removed: ${cause}`, {
+    hint: 'check the retention of the trash, and repeat the removal',
   });
 }
 

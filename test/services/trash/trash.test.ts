@@ -4,6 +4,7 @@ import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { ACCOUNT } from '../../../chaos/sim/model/cluster/gateway.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { newAccountCluster } from '../accounts/account-cluster.ts';
+import { newSlowCluster } from '../slow-cluster.ts';
 
 it('a volume in the trash does not pass to a later account of the same name', async () => {
   const { admin, addUser, finish } = await newAccountCluster();
@@ -37,4 +38,17 @@ it('a snapshot in the trash is not an object, under any of its names', async () 
   expect((await get('')).body).toHaveLength(0);
   await time.until(request('restoreFromTrash', { name: 'monday' }));
   expect((await get('/monday')).body).toHaveLength(512);
+});
+
+it('a removal with `minRetentionMs` fails unless the trash keeps the volume that long', async () => {
+  const { api } = await newSlowCluster();
+  const remove = (permanent = false) =>
+    api('removeVolume', { name: 'disk', query: { minRetentionMs: 60_000, permanent } });
+  await expect(remove(true)).rejects.toMatchObject({ code: 'conflict' });
+  for (const retentionMs of [0, 59_999]) {
+    await api('setTrashRetention', { body: { retentionMs } });
+    await expect(remove()).rejects.toMatchObject({ code: 'conflict' });
+  }
+  await api('setTrashRetention', { body: { retentionMs: 60_000 } });
+  expect(await remove()).toHaveProperty('expiresAt');
 });

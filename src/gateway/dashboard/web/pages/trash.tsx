@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { TrashEntryView, TrashView } from '../../../../api/admin.ts';
 import { CursorPager } from '../../../web/components/pager.tsx';
-import { formatBytes, formatCount, formatDateTime, formatDuration, plural } from '../../../web/format.ts';
+import { formatBytes, formatCount, formatDateTime, exactDuration, plural } from '../../../web/format.ts';
 import { api } from '../api.ts';
 import { useResource } from '../resource.ts';
 import { can } from '../session.ts';
@@ -35,7 +35,7 @@ const HOUR_MS = 3_600_000;
 const RETENTIONS_MS = [0, 1, 6, 24, 72, 168, 720].map((hours) => hours * HOUR_MS);
 
 const refreshOn = ({ type }: EventView) => /^(trash\.|volume\.(removed|restored)$|gc\.resumed$)/.test(type);
-const retentionText = (retentionMs: number) => (retentionMs === 0 ? 'Off' : formatDuration(retentionMs));
+const retentionText = (retentionMs: number) => (retentionMs === 0 ? 'Off' : exactDuration(retentionMs));
 const entriesText = (count: number) => plural(count, 'entry', 'entries');
 
 export function TrashPage() {

@@ -1,6 +1,6 @@
 /** How long the trash of a bucket keeps files. */
 import type { TrashStatus } from '../../../../object-client/objects/trash.ts';
-import { formatDuration, plural } from '../../../web/format.ts';
+import { exactDuration, plural } from '../../../web/format.ts';
 import { confirmAction, Field, FormDialog, toastResult } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { notifyChange } from '../resource.ts';
@@ -10,7 +10,7 @@ const DAY_SECONDS = 86_400;
 const CHOICES = [1, 7, 30, 90, 365].map((days) => days * DAY_SECONDS);
 
 const formatRetention = (seconds: number) =>
-  seconds % DAY_SECONDS === 0 ? plural(seconds / DAY_SECONDS, 'day') : formatDuration(seconds * 1000);
+  seconds % DAY_SECONDS === 0 ? plural(seconds / DAY_SECONDS, 'day') : exactDuration(seconds * 1000);
 
 export function describeRetention({ retentionSeconds, versioning, lifecycleRules }: TrashStatus): string {
   if (versioning !== 'on') return 'The trash of this bucket is off, so a deletion is final.';

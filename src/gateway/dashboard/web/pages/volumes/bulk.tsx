@@ -27,7 +27,7 @@ import {
 import { migrate } from './changing.tsx';
 import { timeSuffix } from './creating.tsx';
 import { NodeField } from './fields.tsx';
-import { removalEffect } from './protecting.tsx';
+import { ChangedTermsNotice, removalTerms } from './protecting.tsx';
 import { addressOf, type Target } from './target.ts';
 
 /** A browser has six connections to a host, and the event stream and the page need theirs. */
@@ -260,19 +260,22 @@ export function migrateAll(targets: readonly Target[]): void {
   }));
 }
 
-export async function removeAll(targets: readonly Target[]): Promise<void> {
+export const removeAll = (targets: readonly Target[]) => confirmRemoval(targets, false);
+
+async function confirmRemoval(targets: readonly Target[], isRepeated: boolean): Promise<void> {
   const what = describeTargets(targets);
-  const effect = await removalEffect(what, 'their');
+  const terms = await removalTerms(what, 'their');
   const apply = async (target: Target) => {
-    await api('removeVolume', { name: await addressOf(target) });
+    await api('removeVolume', { name: await addressOf(target), query: terms.query });
     return 'removed it';
   };
   confirmAction({
     title: `Remove ${what}?`,
     body: (
       <>
+        {isRepeated && <ChangedTermsNotice />}
         <p>
-          {effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
+          {terms.effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
           keep their data.
         </p>
         {targetList(targets)}
@@ -281,6 +284,9 @@ export async function removeAll(targets: readonly Target[]): Promise<void> {
     action: 'Remove',
     danger: true,
     typed: `remove ${formatCount(targets.length)}`,
-    run: () => void runBulk(targets, { title: `Remove ${what}`, apply }),
+    async run() {
+      if (await terms.stillHold()) void runBulk(targets, { title: `Remove ${what}`, apply });
+      else await confirmRemoval(targets, true);
+    },
   });
 }

@@ -15,10 +15,12 @@ import {
   toastWarnings,
 } from '../../ui.ts';
 import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
-import { refuseProtected, removalEffect } from './protecting.tsx';
+import { ChangedTermsNotice, refuseProtected, removalTerms } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 
-export async function removeVolume({ id }: Target): Promise<void> {
+export const removeVolume = ({ id }: Target) => confirmRemoval(id, false);
+
+async function confirmRemoval(id: string, isRepeated: boolean): Promise<void> {
   const [volume, { clones, members }] = await Promise.all([fetchInfo(id), fetchFamily(id, 1)]);
   const { kind, clients, attached } = volume;
   // The removal would fail, and only after it has disconnected the clients.
@@ -32,17 +34,18 @@ export async function removeVolume({ id }: Target): Promise<void> {
   }
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
   const addresses = attached.length > 0 ? ` at ${formatList(attached.map(clientName))}` : '';
-  const effect = await removalEffect(
+  const terms = await removalTerms(
     <>
       <StrongName text={volume.name} /> ({formatBytes(volume.size)})
     </>,
     'its',
   );
   const remove = async () => {
+    if (!(await terms.stillHold())) return confirmRemoval(id, true);
     const name = await addressOf(volume);
     // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
     if (clients > 0) await api('disconnectClients', { name });
-    const removed = await api('removeVolume', { name });
+    const removed = await api('removeVolume', { name, query: terms.query });
     toast(`Removed ${kind} ${volume.name}.`);
     toastWarnings(removed?.warnings);
     if (path.peek() === `/volumes/${id}`) navigate('/volumes');
@@ -51,7 +54,8 @@ export async function removeVolume({ id }: Target): Promise<void> {
     title: `Remove the ${kind}?`,
     body: (
       <>
-        <p>{effect}</p>
+        {isRepeated && <ChangedTermsNotice />}
+        <p>{terms.effect}</p>
         {clients > 0 && (
           <p>
             It is in use: {clientsText(volume)}

@@ -2,9 +2,9 @@
 
 import type { ComponentChildren } from 'preact';
 import type { VolumeView } from '../../../../../api/admin.ts';
-import { formatDuration } from '../../../../web/format.ts';
+import { exactDuration } from '../../../../web/format.ts';
 import { ApiError, api } from '../../api.ts';
-import { toast, toastResult } from '../../ui.ts';
+import { Notice, toast, toastResult } from '../../ui.ts';
 import { addressOf } from './target.ts';
 
 export async function toggleProtection(volume: VolumeView): Promise<void> {
@@ -23,16 +23,36 @@ export function refuseProtected({ kind, name, protected: isProtected }: VolumeVi
   if (isProtected) throw new ApiError('conflict', `${kind} '${name}' is protected`, 'unprotect it first');
 }
 
-/** Says what the removal of `subject` does under the current retention. */
-export async function removalEffect(subject: ComponentChildren, pronoun: 'its' | 'their'): Promise<ComponentChildren> {
+/** What a dialog promises about a removal, under the retention at the time of its question. */
+interface RemovalTerms {
+  readonly effect: ComponentChildren;
+  /** Makes the node refuse a removal that would break the promise. */
+  readonly query: { minRetentionMs?: number };
+  /** Returns false if the retention has become shorter, so that the user must confirm again. */
+  stillHold(): Promise<boolean>;
+}
+
+export async function removalTerms(subject: ComponentChildren, pronoun: 'its' | 'their'): Promise<RemovalTerms> {
   const { retentionMs } = await api('trashStatus');
-  return retentionMs === 0 ? (
-    <>
-      This destroys {subject} and {pronoun} data. It cannot be undone.
-    </>
-  ) : (
-    <>
-      This moves {subject} to the trash. It can be undone for {formatDuration(retentionMs)}.
-    </>
-  );
+  if (retentionMs === 0) {
+    const effect = (
+      <>
+        This destroys {subject} and {pronoun} data. It cannot be undone.
+      </>
+    );
+    return { effect, query: {}, stillHold: async () => true };
+  }
+  return {
+    effect: (
+      <>
+        This moves {subject} to the trash. It can be undone for {exactDuration(retentionMs)}.
+      </>
+    ),
+    query: { minRetentionMs: retentionMs },
+    stillHold: async () => (await api('trashStatus')).retentionMs >= retentionMs,
+  };
+}
+
+export function ChangedTermsNotice() {
+  return <Notice tone="warning">Nothing was removed, because the retention of the trash has changed.</Notice>;
 }
