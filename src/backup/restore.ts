@@ -4,7 +4,7 @@
  */
 import type { VolumeView } from '../api/admin.ts';
 import type { LostRange, RestoredVolume } from '../api/backups/restore-views.ts';
-import { ACCOUNT_LABEL, ArchipelagoError } from '../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, refusePadded, refusePaddedSuffix } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
@@ -43,12 +43,15 @@ export async function restoreBackup(request: RestoreRequest, outer: ClusterConte
   const context = salvaging(request, outer);
   await context.target.identity.read();
   const selection = await selectBackup(request.id, request, context);
+  const { volume, snapshotName } = selection.headers[0]!;
+  if (request.name !== volume && request.name !== snapshotName) refusePadded('the name', request.name);
   return (await restoreSelection(request.id, selection, () => request.name, request, context))[0]!;
 }
 
 export async function restoreGroup(request: GroupRestoreRequest, outer: ClusterContext): Promise<RestoredVolume[]> {
   const context = salvaging(request, outer);
   const { group, suffix = '' } = request;
+  refusePaddedSuffix(suffix);
   const selection = await selectGroup(group, request, context);
   return restoreSelection(group, selection, ({ volume }) => volume + suffix, request, context);
 }

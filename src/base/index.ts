@@ -106,6 +106,7 @@ export {
   zoneProblem,
 } from './names.ts';
 export { type ComparedVersion, FIRST_VERSION_NUMBER, toComparedVersion } from './object-versions.ts';
+export { formatLabel, isPadded, matchesSelector, quotePadded, refusePadded, refusePaddedLabels, refusePaddedSuffix } from './padding.ts';
 export { PAST_FEATURES, wasEnabled } from './past-features.ts';
 export {
   type FoundPerson,

@@ -1,6 +1,7 @@
 /** The part of base that also runs in browsers. */
 export { batchesOf, forEachBounded, SerialQueue } from './concurrency.ts';
 export { ArchipelagoError, type ErrorCode } from './errors.ts';
+export { formatLabel, isPadded, matchesSelector, quotePadded } from './padding.ts';
 export { type FoundPerson, isAddress, PEOPLE_LIMITS, type PersonLabel, SHARING_NAME } from './people.ts';
 export { Semaphore } from './semaphore.ts';
 export { abbreviate, plural, withoutTrailingSlashes } from './text.ts';

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
-import { ACCOUNT_LABEL } from '../../base/index.ts';
+import { ACCOUNT_LABEL, matchesSelector } from '../../base/index.ts';
 import { completeGroups, groupKeyOf, hasGoodData } from '../groups.ts';
 import { describeDated, isFarBehind } from '../history/order-doubts.ts';
 import type { Header } from '../manifest.ts';
@@ -83,9 +83,7 @@ function findGroups(chosen: ReadonlyMap<Candidates, Header>, { runs }: RestoreSo
   const grouping = [...schedules.values()].flatMap((each) => groupingSchedule.safeParse(each).data ?? []);
   const groups = grouping.flatMap(({ name, groupBy, labels: wanted }) => {
     const isMember = ({ description: { labels } }: Candidates) =>
-      Object.hasOwn(labels, groupBy) &&
-      labels[groupBy] !== '' &&
-      Object.entries(wanted).every(([key, value]) => labels[key] === value);
+      Object.hasOwn(labels, groupBy) && labels[groupBy] !== '' && matchesSelector(labels, wanted);
     const keyOf = ({ description: { labels } }: Candidates) => `${labels[ACCOUNT_LABEL] ?? ''}\n${labels[groupBy]}`;
     const isOwn = ({ schedule }: Header) => schedule?.name === name;
     return Array.from(Map.groupBy(volumes.filter(isMember), keyOf).values(), (members) => ({ members, isOwn }));

@@ -13,7 +13,7 @@ import type {
 import type { AssessedCluster } from '../../api/cluster.ts';
 import { describeWait, waitHint } from '../../api/floor.ts';
 import { formerNameText } from '../../api/text/former-names.ts';
-import { plural, REPLACED_LABEL } from '../../base/index.ts';
+import { formatLabel, plural, quotePadded, REPLACED_LABEL } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -31,13 +31,13 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
   if (volumes.length === 0 && isPart) return 'No matching volumes.';
   if (volumes.length === 0) return 'No volumes. Create one with `archipelago volume create NAME --size 10G`.';
   const rows = volumes.map((volume) => [
-    volume.name,
+    quotePadded(volume.name),
     replacementText(volume) === null ? volume.kind : 'volume (replaced)',
     formatSize(volume.size),
     allocatedText(volume, formatSize),
     volume.owner?.node ?? NOTHING,
     clientCount(volume),
-    volume.origin ?? NOTHING,
+    quotePadded(volume.origin ?? NOTHING),
     formatTime(volume.createdAt),
     labelsText(volume) || NOTHING,
   ]);
@@ -63,14 +63,14 @@ const OUTDATED = ' (unknown until a node opens the volume; it may have data)';
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {
   const replacement = replacementText(volume);
   return sheet([
-    ['name', volume.name],
+    ['name', quotePadded(volume.name)],
     ['id', volume.id],
     ['kind', volume.kind],
     ...(replacement === null ? [] : [['replaced', replacement] as const]),
     ['size', exactSize(volume.size)],
     ['block size', formatSize(volume.blockSize)],
     ['allocated', allocatedText(volume, exactSize) + (volume.allocatedBytesOutdated ? OUTDATED : '')],
-    ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING)],
+    ['origin', quotePadded(volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING))],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [clientCount(volume), ...(volume.attached ?? []).map(clientText)].join(', ')],
     ...(volume.formerNames ?? []).map((former) => ['former name', formerNameText(former)] as const),
@@ -240,6 +240,6 @@ function exactSize(bytes: number): string {
 
 export function labelsText({ labels }: Pick<VolumeView, 'labels'>): string {
   return Object.entries(labels)
-    .map(([key, value]) => `${key}=${value}`)
+    .map(([key, value]) => formatLabel(key, value))
     .join(' ');
 }

@@ -41,6 +41,7 @@ import { ioLimitHandlers } from '../../services/volumes/io-limits.ts';
 import { loadHandlers } from '../../services/volumes/load.ts';
 import { lockHandlers } from '../../services/volumes/locks.ts';
 import { publishingHandlers } from '../../services/volumes/publishing.ts';
+import { checkNewName } from '../../services/volumes/new-names.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
   readonly raft: ClusterOptions['raft'];
@@ -65,7 +66,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...ioLimitHandlers(cluster),
     diffVolume: diffHandler(cluster, options.request),
     snapshotDamage: async ({ name }) => snapshotDamage(cluster.registry, options.request, await cluster.find(name)),
-    beginImport: ({ body }) => imports.begin(body),
+    beginImport: ({ body }) => checkNewName(cluster, body).then(() => imports.begin(body)),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...backupSessionHandlers(cluster, options.config),

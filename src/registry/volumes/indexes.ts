@@ -3,7 +3,7 @@
  * from the records and are not stored.
  */
 
-import type { PageRef, VolumeId } from '../../base/index.ts';
+import { isPadded, type PageRef, type VolumeId } from '../../base/index.ts';
 import { IdGroups } from '../id-groups.ts';
 import { isHidden } from '../names.ts';
 import { RecordOrder } from '../record-order.ts';
@@ -38,6 +38,7 @@ export class VolumeIndexes {
   private readonly expiredOwners = new IdGroups<string>();
   private readonly writerNodes = new IdGroups<string>();
   private readonly reservedNames = new IdGroups<string>();
+  private readonly paddedNames = new IdGroups<string>();
   private readonly hiddenRoots = new IdGroups<string>();
   private readonly traits = new IdGroups<Trait>();
   private readonly labels = new Map<string, IdGroups<string>>();
@@ -70,6 +71,11 @@ export class VolumeIndexes {
   /** At most one volume has reserved a name. */
   get byReservedName(): IdLookup<string> {
     return this.reservedNames;
+  }
+
+  /** The records whose name has white space at its ends, by the name without it. No command reads this index. */
+  get byTrimmedName(): IdLookup<string> {
+    return this.paddedNames;
   }
 
   get byTrait(): IdLookup<Trait> {
@@ -112,6 +118,7 @@ export class VolumeIndexes {
         this.hiddenRoots.set(keyOfPage(record.root), id, isMember);
       return;
     }
+    if (isPadded(name)) this.paddedNames.set(name.trim(), id, isMember);
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);

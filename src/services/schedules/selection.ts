@@ -1,6 +1,6 @@
 /** The volumes that a schedule covers, and their groups. */
 import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, abbreviate, temporaryKindOf } from '../../base/index.ts';
+import { matchesSelector, ACCOUNT_LABEL, ArchipelagoError, abbreviate, temporaryKindOf } from '../../base/index.ts';
 import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 
@@ -17,15 +17,19 @@ export function covers({ labels, all }: Selection, volume: VolumeRecord): boolea
     const kind = temporaryKindOf(volume);
     return kind !== 'format' && kind !== 'replay';
   }
-  for (const key in labels) if (volume.labels[key] !== labels[key]) return false;
-  return true;
+  return matchesSelector(volume.labels, labels);
 }
 
 export function volumesOf(registry: Registry, selection: Selection): VolumeRecord[] {
   const { indexes } = registry;
-  const count = ([key, value]: [string, string]) => indexes.byLabel(key).count(value);
-  const [rarest] = Object.entries(selection.labels).sort((a, b) => count(a) - count(b));
-  const candidates = rarest ? registry.byIds(indexes.byLabel(rarest[0]).ids(rarest[1])) : registry.sortedRecords('');
+  const idsWith = ([key, value]: [string, string]) => {
+    const index = indexes.byLabel(key);
+    return [...index.keys()].flatMap((each) => (each.trim() === value.trim() ? index.ids(each) : []));
+  };
+  const [rarest] = Object.entries(selection.labels)
+    .map(idsWith)
+    .sort((a, b) => a.length - b.length);
+  const candidates = rarest ? registry.byIds(rarest) : registry.sortedRecords('');
   return candidates.filter((volume) => covers(selection, volume));
 }
 

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Input } from '../../api/handlers.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, refusePaddedLabels } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   checkNewSchedule,
@@ -39,6 +39,7 @@ export async function createSchedule(
   const { name, labels = {}, cron, paused, key, target: location, ...settings } = body;
   await cluster.barrier();
   checkRequest(cluster, body);
+  refusePaddedLabels(labels);
   const reference = referenceOf(location, key);
   const definition = {
     ...splitSettings(settings).set,
@@ -66,6 +67,7 @@ export async function updateSchedule(
 ): Promise<Change & { notes?: string[] }> {
   const { scheduleId } = current;
   checkRequest(cluster, body);
+  refusePaddedLabels(body.labels ?? {}, current.labels);
   const { target: location, key, allowPlain, ...settings } = body;
   const { set, clear } = splitSettings(settings);
   const change = (set: ScheduleSettings) => cluster.propose({ type: 'changeSchedule', scheduleId, set, clear });

@@ -4,7 +4,14 @@ import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { startJob } from '../../api/jobs/job.ts';
 import { MAX_DRILL_VOLUMES } from '../../api/standby.ts';
-import { ArchipelagoError, DRILL_LABEL, pause, retryUntil } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  DRILL_LABEL,
+  matchesSelector,
+  pause,
+  refusePaddedSuffix,
+  retryUntil,
+} from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
@@ -117,18 +124,19 @@ async function sync(cluster: ClusterAccess, skipsFirstCopies: boolean, signal: A
   }
 }
 
-function drill(
+async function drill(
   cluster: ClusterAccess,
   { suffix, labels = {} }: Input<'drillStandby'>['body'],
 ): Promise<Output<'drillStandby'>> {
   const { registry, clock } = cluster;
+  refusePaddedSuffix(suffix);
   // The standby may replace a replica between its lookup and the command.
   return retryUntil(
     { clock, timeoutMs: 10_000, intervalMs: POLL_MS, retryOn: ({ code }) => code === 'stale-epoch' },
     async () => {
       const standby = await requireStandby(cluster);
       const records = [...currentReplicas(registry.replicas(), standby).values()].filter(({ replica }) =>
-        Object.entries(labels).every(([key, value]) => replica.settings.labels[key] === value),
+        matchesSelector(replica.settings.labels, labels),
       );
       if (records.length === 0)
         throw new ArchipelagoError('not-found', 'the standby has no matching volume', {

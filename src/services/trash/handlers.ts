@@ -10,6 +10,7 @@ import { isBackupSnapshot, isTrashed, type Registry, type TrashedRecord } from '
 import { proposeChange } from '../volumes/changing.ts';
 import { proposeKeeping, restoreHint } from '../volumes/keeping.ts';
 import { viewVolume } from '../volumes/lists.ts';
+import { checkNewName } from '../volumes/new-names.ts';
 import { giveName } from '../volumes/reserved-names.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { expiryOf, PURGED_AT_ONCE, purgeCommand } from './expiry.ts';
@@ -49,6 +50,8 @@ export function trashHandlers(cluster: ClusterAccess) {
           throw new ArchipelagoError('exists', `another volume or snapshot has the name '${name}'`, { hint });
         });
       const { name = (await request.volume()).trashed.name, force } = body;
+      if (body.name !== undefined && name !== (await request.volume()).trashed.name)
+        await checkNewName(cluster, { name });
       return viewVolume(cluster, await giveName(cluster, { name, force }, restore));
     },
     async purgeFromTrash({ name }, { signal }) {

@@ -1,6 +1,13 @@
 /** The handler for group snapshots. The node that receives the request is the coordinator. */
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { ArchipelagoError, GROUP_LABEL, hasReason, refuseProblem, volumeNameProblem } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  GROUP_LABEL,
+  hasReason,
+  refusePaddedSuffix,
+  refuseProblem,
+  volumeNameProblem,
+} from '../../base/index.ts';
 import { type ClusterAccess, mayRepeat } from '../../cluster/cluster-access.ts';
 import { type Registry, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
@@ -27,6 +34,7 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
   const { registry } = cluster;
   return {
     async snapshotGroup({ query, body }, { signal }) {
+      refusePaddedSuffix(body.suffix);
       refuseBackupName(`${body.volumes[0]}@${body.suffix}`, 'choose another suffix');
       const snapshots = await cluster.followOwner(
         () => findSources(cluster, body.volumes, (volume) => `${volume}@${body.suffix}`),

@@ -17,6 +17,7 @@ import { createIfMissing } from './if-missing.ts';
 import { refuseInUse } from './in-use.ts';
 import { refuseBackupName } from './keeping.ts';
 import { viewVolume, viewVolumeInDetail } from './lists.ts';
+import { checkLabelChanges } from './new-names.ts';
 import { removeVolume } from './removing.ts';
 import { renameAndWarn } from './renaming.ts';
 import { formerNamesView } from './reserved-names.ts';
@@ -32,10 +33,11 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
   const { config } = options;
   return {
     volumeFamily: (input) => volumeFamily(cluster, input),
-    createVolume({ query, body }) {
+    async createVolume({ query, body }) {
       const { name, size: sizeBytes, blockSize: blockSizeBytes, account, force } = body;
       const labels = { ...body.labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };
       const spec = { name, force, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account } as const;
+      await checkLabelChanges(cluster, name, labels);
       return createIfMissing(cluster, spec, query, () => createVolume(cluster, { ...body, labels }, null));
     },
     async volumeInfo({ name, query }) {
@@ -70,6 +72,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       volumeView(registry, await revertVolume(cluster, name, body.snapshot, signal)),
     renameVolume: (input, { signal }) => renameAndWarn(cluster, input, signal),
     async labelVolume({ name, body }, { signal }) {
+      await checkLabelChanges(cluster, name, body);
       const view = await labelVolume(cluster, name, body, signal);
       // Also if the account is unchanged: this may be the retry of a change that the backup lacks.
       return Object.hasOwn(body, ACCOUNT_LABEL) ? confirmRevocation(cluster, options, view) : view;

@@ -8,6 +8,7 @@ import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import { viewVolume } from './lists.ts';
+import { checkNewName } from './new-names.ts';
 import { giveName } from './reserved-names.ts';
 import { volumeView } from './views.ts';
 
@@ -37,6 +38,7 @@ export async function createIfMissing(
   { ifMissing }: { ifMissing: boolean },
   create: () => Promise<VolumeRecord>,
 ): Promise<VolumeView> {
+  await checkNewName(cluster, { ...spec, snapshotOf: spec.kind === 'snapshot' ? spec.origin : null });
   try {
     return volumeView(cluster.registry, await giveName(cluster, spec, create));
   } catch (error) {

@@ -7,6 +7,7 @@ import { reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { listClients } from './clients.ts';
 import { proposeKeeping } from './keeping.ts';
 import { viewVolume } from './lists.ts';
+import { checkNewName } from './new-names.ts';
 import { giveName, nodesAwaiting, stopStaleLookups, waitUntilFree } from './reserved-names.ts';
 
 export async function renameVolume(
@@ -29,6 +30,7 @@ export async function renameAndWarn(
   { name, body }: Input<'renameVolume'>,
   signal: AbortSignal,
 ): Promise<Output<'renameVolume'>> {
+  await checkNewName(cluster, { name: body.name, renamed: name });
   const { record, oldName } = await giveName(cluster, body, () => renameVolume(cluster, name, body.name, signal));
   const [view, warning] = await Promise.all([viewVolume(cluster, record), describeClients(cluster, record, oldName)]);
   if (warning !== null) return { ...view, warnings: [warning] };

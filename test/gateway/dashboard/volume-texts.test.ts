@@ -26,6 +26,13 @@ test('editing labels changes only the edited ones', () => {
   for (const line of ['a', '=a', '-', '=a-']) expect(() => parseLabels(line)).toThrow('KEY=VALUE');
 });
 
+test('spaces around a label are dropped, and those of an existing one are quoted', () => {
+  expect(parseLabels('tier = gold \nvm=a b\u00a0\nsaid="x"')).toEqual({ tier: 'gold', vm: 'a b', said: '"x"' });
+  const before = { tier: 'gold ', odd: '" "' };
+  expect(labelLines(before)).toEqual(['tier="gold "', 'odd=" "']);
+  expect(labelChanges(before, 'tier=gold \nodd=" "')).toEqual({ tier: 'gold' });
+});
+
 test('a shell reads a quoted name as that one word', () => {
   const name = fc.string({ unit: fc.constantFrom(...`a-=~#*?!$\`"'\\ ;&|<>(){}[]😀`), minLength: 1, maxLength: 5 });
   const names = fc.sample(name, { seed: 1, numRuns: 500 });

@@ -2,6 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { RevokedGrant } from '../../../api/host/recovery.ts';
 import type { GrantView } from '../../../api/volumes/access.ts';
+import { quotePadded } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
@@ -38,7 +39,7 @@ export function addAccessCommands(program: Command, session: CliSession): void {
       const grants = await api('listAccess', { name: checkedName(args[0]!) });
       const rows = grants.map((each) => [
         each.client,
-        visible(each.volume),
+        visible(quotePadded(each.volume)),
         modeOf(each),
         each.snapshots ? 'yes' : 'no',
       ]);

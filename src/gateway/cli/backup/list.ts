@@ -3,7 +3,7 @@
 import { Option } from 'commander';
 import type { BackupList } from '../../../api/backups/views.ts';
 import { damageWarnings } from '../../../backup/source-damage.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { quotePadded, ArchipelagoError } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -59,12 +59,12 @@ function backupTable(backups: BackupList['backups']): string {
   const hasSources = backups.some(({ snapshotName, group }) => snapshotName || group);
   const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule, snapshotName, group, diverged }) => [
     id,
-    diverged ? `${volume} (diverged)` : volume,
+    quotePadded(volume) + (diverged ? ' (diverged)' : ''),
     formatTime(snapshotAt),
     formatSize(size),
     formatSize(dataBytes),
     schedule?.name ?? '-',
-    ...(hasSources ? [snapshotName ?? '-', group?.id ?? '-'] : []),
+    ...(hasSources ? [quotePadded(snapshotName ?? '-'), group?.id ?? '-'] : []),
   ]);
   return table(
     ['ID', 'VOLUME', 'TIME', 'SIZE', 'DATA', 'SCHEDULE', ...(hasSources ? ['SNAPSHOT', 'GROUP'] : [])],

@@ -6,6 +6,7 @@ import {
   ArchipelagoError,
   labelKeyProblem,
   labelValueProblem,
+  refusePaddedLabels,
   refuseProblem,
 } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
@@ -15,6 +16,14 @@ import { repeatable } from './repeated-options.ts';
 export type Labels = Record<string, string>;
 
 export const labelOption = () => repeatable('--label <key=value>', 'set this label');
+
+/** For a command that sets the labels after the creation, when a refusal would be too late. */
+export function parseLaterLabels(options: { label?: string[]; account?: string; ifMissing?: true }) {
+  const labels = parseLabels(options);
+  // An existing snapshot may have them.
+  if (!options.ifMissing) refusePaddedLabels(labels ?? {});
+  return labels;
+}
 
 /** Returns the labels of a new volume or snapshot, or undefined without --label. */
 export function parseLabels({ label, account }: { label?: string[]; account?: string }): Labels | undefined {

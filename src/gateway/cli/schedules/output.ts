@@ -10,14 +10,14 @@ import {
   retentionFlags,
   stateOf,
 } from '../../../api/text/schedules.ts';
-import { plural } from '../../../base/index.ts';
+import { formatLabel, plural } from '../../../base/index.ts';
 import { sheet, table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { formatTime } from '../../../terminal/times.ts';
 
 const MAX_NAMED_VOLUMES = 5;
 
-export const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => label.join('='));
+export const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => formatLabel(...label));
 
 export function scheduleTable(views: readonly ScheduleView[]): string {
   const rows = views.map((view) => [

@@ -1,5 +1,6 @@
 /** The tables of `archipelago top`, which adapt to the width of the terminal. */
 import type { LOAD_ORDERS } from '../../../api/load.ts';
+import { quotePadded } from '../../../base/index.ts';
 import type { ScreenLine } from '../../../terminal/screen.ts';
 import { shorten, visible, width } from '../../../terminal/text.ts';
 
@@ -43,7 +44,7 @@ export function tableLines<Row extends Named>(
     return short + ' '.repeat(nameWidth - width(short)) + cells.join('');
   };
   const header: ScreenLine = { text: line(title, (column) => column.title), isHeader: true };
-  return [header, ...rows.map((row) => ({ text: line(row.name, (column) => column.text(row)) }))];
+  return [header, ...rows.map((row) => ({ text: line(quotePadded(row.name), (column) => column.text(row)) }))];
 }
 
 /** Returns a warning if there are nodes. `subject` is what the figures lack. */

@@ -7,7 +7,7 @@ import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
-import { labelOption, parseLabels } from '../options/labels.ts';
+import { labelOption, parseLaterLabels } from '../options/labels.ts';
 import { blockSizeOption, parseBlockSize, parseSize, parseSourceSize, sizeField } from '../options/sizes.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
@@ -84,7 +84,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
         ...sizeField('size', options.size, parseSize),
         ...sizeField('sourceSize', options.sourceSize, parseSourceSize),
-        labels: parseLabels(options),
+        labels: parseLaterLabels(options),
         force: options.force,
       };
       const { importVolume } = await import('./import.ts');

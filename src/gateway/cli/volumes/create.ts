@@ -9,7 +9,7 @@ import { formatSize } from '../../../terminal/sizes.ts';
 import { appearance, visible } from '../../../terminal/text.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
-import { ensureLabels, labelOption, parseLabels } from '../options/labels.ts';
+import { ensureLabels, labelOption, parseLabels, parseLaterLabels } from '../options/labels.ts';
 import { blockSizeOption, parseBlockSize, parseSize, sizeField, sizeOption } from '../options/sizes.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
@@ -191,7 +191,7 @@ function addSnapshotCommand(volume: Command, session: CliSession): void {
     examples: ['volume snapshot disk1@clean', 'volume snapshot disk1 golden-image'],
     async run(call) {
       const { args, options, api } = call;
-      const labels = parseLabels(options);
+      const labels = parseLaterLabels(options);
       const [origin, name] = args[1] === undefined ? splitSnapshotName(args[0]!) : [args[0]!, args[1]];
       const created = await api('snapshotVolume', {
         name: checkedName(origin, 'volume'),

@@ -4,6 +4,7 @@ import type { TrashEntryView, TrashView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { isNoLimit } from '../../../api/text/quantities.ts';
 import { MAX_TRASH_PAGE } from '../../../api/volumes/trash.ts';
+import { quotePadded } from '../../../base/index.ts';
 import { sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { formatRetention, formatTime } from '../../../terminal/times.ts';
@@ -152,7 +153,7 @@ function retentionLine({ retentionMs }: TrashView): string {
 
 function trashTable(entries: readonly TrashEntryView[]): string {
   const rows = entries.map((entry) => [
-    entry.name,
+    quotePadded(entry.name),
     entry.id,
     entry.kind,
     formatSize(entry.size),

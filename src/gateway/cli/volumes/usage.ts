@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { StoreUsageView, UsageTotalView, UsageView } from '../../../api/admin.ts';
 import { parseRowLimit } from '../../../api/text/arguments.ts';
-import { ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, quotePadded } from '../../../base/index.ts';
 import { printDiagnostic, type Result, table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -97,7 +97,7 @@ function cellsOf({ exclusiveBytes, sharedBytes, accuracy }: Figures): string[] {
 
 function usageTable(volumes: readonly UsageView[]): string {
   if (volumes.length === 0) return 'No volumes or snapshots.';
-  const rows = volumes.map((view) => [view.name, view.kind, formatSize(view.size), ...cellsOf(view)]);
+  const rows = volumes.map((view) => [quotePadded(view.name), view.kind, formatSize(view.size), ...cellsOf(view)]);
   return table(
     ['NAME', 'KIND', 'SIZE', 'EXCLUSIVE', 'SHARED'],
     rows,
@@ -108,7 +108,7 @@ function usageTable(volumes: readonly UsageView[]): string {
 
 function totalsTable(by: string, totals: readonly UsageTotalView[]): string {
   if (totals.length === 0) return 'No volumes or snapshots.';
-  const rows = totals.map((view) => [view.name ?? '(none)', String(view.volumes), ...cellsOf(view)]);
+  const rows = totals.map((view) => [quotePadded(view.name ?? '(none)'), String(view.volumes), ...cellsOf(view)]);
   const numbers = ['VOLUMES', 'EXCLUSIVE', 'SHARED'];
   return table([by === 'account' ? 'ACCOUNT' : 'VALUE', ...numbers], rows, numbers);
 }

@@ -155,7 +155,7 @@ interface Confirmation {
 /** Asks before an action. The focus starts on "Cancel", or in the field. */
 export function confirmAction({ title, body, action, danger, typed, run }: Confirmation): void {
   const onSubmit = ({ confirmation }: FormValues) => {
-    if (typed !== undefined && confirmation !== typed && confirmation !== plainText(typed))
+    if (typed !== undefined && ![typed.trim(), plainText(typed).trim()].includes(confirmation!.trim()))
       throw new Error(`the text does not match: type ${typed} to confirm`);
     return run();
   };

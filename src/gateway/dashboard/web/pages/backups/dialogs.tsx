@@ -7,6 +7,7 @@ import { Button, confirmAction, Field, FormDialog, type FormValues, Name, Notice
 import type { JobView } from '../../views.ts';
 import { JobDetails } from '../jobs/details.tsx';
 import { TargetField } from '../volumes/fields.tsx';
+import { quotePadded } from '../../../../../base/portable.ts';
 
 /** A target, and a key file on the node if the node lacks its key. */
 export interface Source {
@@ -17,7 +18,7 @@ export interface Source {
 export const showJob = (job: JobView) => showDialog(<JobDetails job={job} />);
 
 export const titleOf = ({ volume, snapshotAt }: BackupView) =>
-  `The backup of ${plainText(volume)} from ${formatDateTime(snapshotAt)}`;
+  `The backup of ${plainText(quotePadded(volume))} from ${formatDateTime(snapshotAt)}`;
 
 export function showCreate(source: Source): void {
   const submit = async ({ volume = '', target = '' }: FormValues) => {

@@ -1,4 +1,6 @@
 /** The name, state, progress and cancellation of a job, for the jobs page and the overview. */
+
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatBytes, formatCount, formatPercent } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { can, hasRole } from '../../session.ts';
@@ -39,7 +41,8 @@ const KINDS = new Map<string, readonly [string, string]>([
 
 export const kindTitle = ({ kind }: JobView) => KINDS.get(kind)?.[0] ?? kind;
 
-export const jobTitle = (job: JobView) => (job.target === null ? kindTitle(job) : `${kindTitle(job)} of ${job.target}`);
+export const jobTitle = (job: JobView) =>
+  job.target === null ? kindTitle(job) : `${kindTitle(job)} of ${quotePadded(job.target)}`;
 
 export function JobState({ job: { kind, state, ok, cancelledBy } }: { job: JobView }) {
   if (state === 'running') return <Status tone="info">{cancelledBy === null ? 'Running' : 'Cancelling'}</Status>;

@@ -45,7 +45,7 @@ export function changesOf(values: Values, initial: Values): ScheduleUpdate {
   );
   if (!isEdited('scope') && !isEdited('labels')) return changes;
   if (values['scope'] === 'all') return { ...changes, all: true };
-  const labels = parseLabels((values['labels'] ?? '').replace(/ +$/gm, ''));
+  const labels = parseLabels(values['labels'] ?? '');
   if (Object.values(labels).includes(null)) throw new Error('a label must have the form KEY=VALUE');
   return { ...changes, labels: labels as Record<string, string> };
 }

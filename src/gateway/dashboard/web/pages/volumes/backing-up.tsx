@@ -5,12 +5,12 @@ import { FormDialog, type FormValues, Notice, StrongName, showDialog } from '../
 import { JobDetails } from '../jobs/details.tsx';
 import { TargetField } from './fields.tsx';
 import { addressOf } from './target.ts';
+import { matchesSelector } from '../../../../../base/portable.ts';
 
 /** Offers the targets of all schedules, and proposes that of the volume's own. */
 export async function backUp(volume: VolumeView): Promise<void> {
   const schedules = await api('listSchedules');
-  const covers = ({ labels }: ScheduleView) =>
-    Object.entries(labels).every(([key, value]) => volume.labels[key] === value);
+  const covers = ({ labels }: ScheduleView) => matchesSelector(volume.labels, labels);
   const targets = [...new Set([...schedules.filter(covers), ...schedules].flatMap(({ target }) => target ?? []))];
   const failing = schedules.find(({ target, lastRun }) => target === targets[0] && lastRun?.failures.length);
   const submit = async ({ target = '' }: FormValues) => {

@@ -2,6 +2,7 @@
 import { type Signal, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatCount, formatList, plainText, plural, sentence } from '../../../../web/format.ts';
 import { parseLabels } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
@@ -178,7 +179,7 @@ function targetList(targets: readonly Target[]) {
     <ul class="targets" tabindex={0} aria-label="Selection">
       {targets.map(({ name }) => (
         <li>
-          <bdi>{plainText(name)}</bdi>
+          <bdi>{plainText(quotePadded(name))}</bdi>
         </li>
       ))}
     </ul>
@@ -275,8 +276,8 @@ async function confirmRemoval(targets: readonly Target[], isRepeated: boolean): 
       <>
         {isRepeated && <ChangedTermsNotice />}
         <p>
-          {terms.effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
-          keep their data.
+          {terms.effect} Those that are protected or have clients are not removed. Snapshots and clones that are not
+          selected keep their data.
         </p>
         {targetList(targets)}
       </>

@@ -9,8 +9,8 @@ import type {
   VolumeInfoView,
 } from '../../../../../api/admin.ts';
 import { ACCOUNT_LABEL } from '../../../../../base/labels.ts';
+import { formatLabel } from '../../../../../base/portable.ts';
 import { formatBytes, formatCount, formatList, plural, sentence } from '../../../../web/format.ts';
-import { labelLines } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
 import type { Resource } from '../../resource.ts';
 import { can } from '../../session.ts';
@@ -66,8 +66,12 @@ function describeHold({ mode, nodes, sticky }: HoldView): string {
 export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: string | null }) {
   const { id, kind, owner, origin, originId, labels, hold } = volume;
   const account = labels[ACCOUNT_LABEL];
-  const plainLabels = labelLines(labels).filter((line) => !line.startsWith(`${ACCOUNT_LABEL}=`));
-  const filterLink = (filter: string, text: string) => <Name text={text} href={listLink({ [filter]: text })} wrap />;
+  const filterLink = (filter: string, value: string, text = value) => (
+    <Name text={text} href={listLink({ [filter]: value })} wrap />
+  );
+  const labelLinks = Object.entries(labels)
+    .filter(([key]) => key !== ACCOUNT_LABEL)
+    .map(([key, value]) => <div>{filterLink('label', `${key}=${value}`, formatLabel(key, value))}</div>);
   const canBreak = can('unlockVolume') && blockingNodes(volume).length > 0;
   const holdFact = (
     <div class="row">
@@ -88,7 +92,7 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
     image !== null && ['Image', <Name text={image} href={imageLink(image)} wrap />],
     Boolean(account) && ['Account', filterLink('account', account!)],
-    ['Labels', plainLabels.length === 0 ? 'None' : plainLabels.map((line) => <div>{filterLink('label', line)}</div>)],
+    ['Labels', labelLinks.length === 0 ? 'None' : labelLinks],
     ['Created', <Time value={volume.createdAt} exact />],
     ['Size', `${formatCount(volume.size)} bytes`],
     ['Block size', formatBytes(volume.blockSize)],

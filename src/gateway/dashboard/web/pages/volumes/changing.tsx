@@ -23,6 +23,7 @@ import {
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField, SizeField } from './fields.tsx';
 import { addressOf, fetchInfo, type Target } from './target.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());
@@ -73,7 +74,7 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
 export function renameVolume(volume: Target): void {
   const submit = async ({ name = '' }: FormValues) => {
     const { warnings } = await api('renameVolume', { name: await addressOf(volume), body: { name } });
-    toast(`Renamed ${volume.name} to ${name}.`);
+    toast(`Renamed ${quotePadded(volume.name)} to ${name}.`);
     toastWarnings(warnings);
   };
   showDialog(

@@ -17,6 +17,7 @@ import {
 import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
 import { ChangedTermsNotice, refuseProtected, removalTerms } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 
 export const removeVolume = ({ id }: Target) => confirmRemoval(id, false);
 
@@ -46,7 +47,7 @@ async function confirmRemoval(id: string, isRepeated: boolean): Promise<void> {
     // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
     if (clients > 0) await api('disconnectClients', { name });
     const removed = await api('removeVolume', { name, query: terms.query });
-    toast(`Removed ${kind} ${volume.name}.`);
+    toast(`Removed ${kind} ${quotePadded(volume.name)}.`);
     toastWarnings(removed?.warnings);
     if (path.peek() === `/volumes/${id}`) navigate('/volumes');
   };
@@ -69,7 +70,7 @@ async function confirmRemoval(id: string, isRepeated: boolean): Promise<void> {
     ),
     action: clients > 0 ? 'Disconnect and remove' : 'Remove',
     danger: true,
-    typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name : undefined,
+    typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name.trim() || 'remove' : undefined,
     run: remove,
   });
 }
@@ -92,7 +93,7 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
   };
   const options: FieldOption[] = snapshots.map(({ id, name, createdAt }) => [
     id,
-    `${name} (${formatDateTime(createdAt)})`,
+    `${quotePadded(name)} (${formatDateTime(createdAt)})`,
   ]);
   showDialog(
     <FormDialog title="Revert the volume?" action="Revert" danger onSubmit={submit}>

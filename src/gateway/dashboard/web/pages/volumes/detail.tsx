@@ -26,6 +26,7 @@ import { editLimits } from './limits.tsx';
 import { MissingNodes } from './list.tsx';
 import { toggleProtection } from './protecting.tsx';
 import { fetchFamily, fetchInfo, isNotFound } from './target.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 
 /** Attaching and detaching cause no event. */
 const INFO_EVERY_MS = 5000;
@@ -87,7 +88,7 @@ export function VolumePage({ id }: { id: string }) {
   );
   return (
     <Page
-      title={volume?.name ?? 'Volume'}
+      title={quotePadded(volume?.name ?? 'Volume')}
       parents={[VOLUMES_PARENT]}
       badges={volume && badgesOf(volume)}
       description={volume && summaryOf(volume)}
