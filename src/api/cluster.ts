@@ -205,7 +205,7 @@ export const clusterOperations = {
       z.strictObject({ force: queryFlag(z, 'also remove an unresponsive node that owns volumes; they are recovered') }),
     response: (z) =>
       z
-        .object({ node: z.string(), voters: z.array(z.string()), learners: z.array(z.string()) })
+        .object({ node: z.string(), voters: z.array(z.string()), learners: z.array(z.string()), warnings: z.array(z.string()).optional().describe('only if the cluster now tolerates fewer failures') })
         .describe('the remaining members in the Raft configuration, as far as the change has been applied'),
   },
   transferLeader: {

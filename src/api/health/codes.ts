@@ -70,6 +70,7 @@ export const HEALTH_CODES = {
   'registry-backup-stale': code('The registry backup is stale', 'warning'),
   'worker-failing': code('Leader worker failing', 'warning'),
   'worker-stalled': code('Leader worker stalled', 'warning'),
+  'single-voter': code('Only one voter', 'warning'),
   'zone-majority': code('One zone holds the majority', 'warning'),
   'versions-mixed': code('Mixed versions', 'warning'),
   'upgrade-unfinished': code('The upgrade is not finished', 'warning'),

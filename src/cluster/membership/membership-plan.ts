@@ -2,10 +2,9 @@
  * Plans the voters. The registry defines the members, and Raft's configuration follows it step by step. A step depends
  * only on the current view, so a new leader continues where the previous one stopped.
  */
-import type { Members } from '../../raft/index.ts';
 
-/** An even number of voters tolerates no more failures than one fewer, and more than seven only add latency. */
-const VOTER_COUNTS = [7, 5, 3, 1];
+import { VOTER_COUNTS } from '../../api/voters.ts';
+import type { Members } from '../../raft/index.ts';
 
 export interface MemberView {
   readonly name: string;

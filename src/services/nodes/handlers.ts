@@ -1,6 +1,7 @@
 /** The handlers for the cluster, its members and its invitations. */
 
 import type { AdminHandlers } from '../../api/handlers.ts';
+import { removalWarning } from '../../api/voters.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Invitations } from '../../cluster/membership/invitations.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
@@ -35,7 +36,11 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
     },
     ...hostHandlers(cluster),
     ...drainHandlers(cluster),
-    removeNode: ({ node, query }) => members.remove(node, query),
+    async removeNode({ node, query }) {
+      const before = cluster.members().map((name) => ({ name, mayVote: registry.node(name)?.voter }));
+      const warning = removalWarning(before, node);
+      return { ...(await members.remove(node, query)), ...(warning !== null && { warnings: [warning] }) };
+    },
     transferLeader: ({ body }) => members.transferLeader(body.to),
     finishUpgrade: () => members.finishUpgrade(),
     invite: ({ body }) => invitations.invite(body),

@@ -115,6 +115,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'index-maintenance-failing': { check: 'objects' },
   'worker-failing': WORKER,
   'worker-stalled': WORKER,
+  'single-voter': { check: 'node' },
   'zone-majority': { check: 'zones' },
   'versions-mixed': UPGRADE,
   'upgrade-unfinished': UPGRADE,

@@ -132,7 +132,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['warning node-down, note node-maintenance', 'The next failure', nodes({}, {}, AWAY)],
   ['warning node-down, note node-maintenance', 'Nodes n4 and n5 are down', nodes({}, {}, {}, DOWN, AWAY)],
   ['note node-maintenance', 'n5', nodes({}, {}, {}, {}, AWAY)],
-  ['note node-maintenance', 'n2', nodes({}, { ...AWAY, role: 'learner' })],
+  ['note node-maintenance', 'n2', nodes({}, { ...AWAY, role: 'learner', mayVote: false })],
   ['note node-drained', 'n2', nodes({}, { drained: 'until-restart' })],
   ['critical data-process-failing', 'n1 (crashing', probes({ dataProcess: { state: 'crash-looping' } })],
   ['warning link-down', 'other: n2 to n3 (control). Commands', probes({}, cut(['n3']), cut(['n2']))],
@@ -279,6 +279,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     worker({ name: 'scrub', failing: true, lastError: { ...TENANT_ERROR, at: '' } }),
   ],
   ['warning worker-stalled', 'seals', worker({ stalled: true })],
+  ['warning single-voter', 'n1 is the only voter', nodes({}, { role: 'learner' }, { role: 'learner', mayVote: false })],
   ['warning zone-majority', '2 of 3', nodes({ zone: 'a' }, { zone: 'a' }, { zone: 'b' })],
   [
     'warning versions-mixed, warning check-failed',

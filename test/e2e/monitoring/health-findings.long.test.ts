@@ -21,6 +21,7 @@ import {
   MEMBER_FAULTS,
   OLDER_MEMBER,
   PARTIAL_UPGRADE,
+  SECOND_NODE,
   UNFINISHED_UPGRADE,
 } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
@@ -109,7 +110,7 @@ requireTools(['root', 'fsfreeze', 'chattr', 'ip', 'iptables', 'nsenter', ...DISK
     beforeAll(async () => {
       service = await serveObjects(cluster(), 'box');
     });
-    testFaults([...objectFaults(() => service), ...WORKER_FAULTS, LONELY_JOIN], cluster);
+    testFaults([...objectFaults(() => service), ...WORKER_FAULTS, SECOND_NODE, LONELY_JOIN], cluster);
   });
 
   describe('of a standby', () => testFaults(STANDBY_FAULTS, () => startCluster(SINGLE)));

@@ -1,6 +1,7 @@
 /** The health rules for the quorum, the members and their versions. */
 import type { ClusterView, NodeView } from '../../cluster.ts';
 import { describeWait, waitHint } from '../../floor.ts';
+import { eligibleVoters } from '../../voters.ts';
 import { majorityZone } from '../../zones.ts';
 import type { HealthFacts } from '../facts.ts';
 import { votersOf } from '../health.ts';
@@ -20,6 +21,7 @@ export function checkMembers({ cluster, isLagging = false, liveNodes }: HealthFa
     checkQuorum(cluster, isLagging),
     ...checkAvailability(cluster),
     ...checkRunningNodes(cluster, liveNodes),
+    checkVoters(cluster),
     checkZones(cluster),
     checkVersions(cluster),
   ];
@@ -112,6 +114,16 @@ function checkRunningNodes({ nodes, quorum, waitsFor }: ClusterView, liveNodes: 
       hint: 'Attach clients to other nodes, or raise the open file limit (LimitNOFILE, or `ulimit -Hn`).',
     })),
   ];
+}
+
+/** A single node, or a single one that may vote, is a deliberate choice. A second one adds no fault tolerance. */
+function checkVoters({ nodes }: ClusterView): HealthProblem | false {
+  const voters = nodes.filter(({ role }) => role === 'voter');
+  if (eligibleVoters(nodes).length !== 2 || voters.length !== 1) return false;
+  return problemOf('single-voter', 'node', voters, () => ({
+    message: `Node ${listOf(voters)} is the only voter. The cluster stops if it fails.`,
+    hint: 'Add a third node that may vote, with `archipelago cluster invite`.',
+  }));
 }
 
 function checkZones({ nodes }: ClusterView): HealthProblem | false {

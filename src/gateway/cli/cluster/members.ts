@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import type { Output } from '../../../api/admin.ts';
 import { type CliHandlers, type PlacementOptions, placementOf } from '../../../api/host/commands.ts';
 import { HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../../base/index.ts';
-import { table } from '../../../terminal/output.ts';
+import { table, warn } from '../../../terminal/output.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { parseDuration } from '../options/durations.ts';
@@ -36,6 +36,7 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
     examples: ['cluster remove n4', 'cluster remove n2 --force'],
     async run({ args, options, api }) {
       const view = await api('removeNode', { node: args[0]!, query: { force: options.force } });
+      warn(view.warnings);
       return { json: view, text: removalText(view) };
     },
   });

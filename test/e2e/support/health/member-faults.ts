@@ -1,3 +1,4 @@
+import { eventually } from '../../../../chaos/process/wait.ts';
 import type { Cluster } from '../cluster.ts';
 import { LAUNCHER } from '../processes.ts';
 import { type Fault, freeze, pauseProcess, reconfigure, restart } from './fault.ts';
@@ -62,7 +63,20 @@ export const MEMBER_FAULTS: readonly Fault[] = [
   },
 ];
 
-/** For one node; it leaves two. */
+/** For one node. */
+export const SECOND_NODE: Fault = {
+  name: 'a cluster of two nodes',
+  findings: { 'single-voter': 'warning' },
+  affects: 'n1',
+  async cause(cluster) {
+    const { token } = await cluster.admin('n1').request('invite');
+    await cluster.json('cluster', 'join', token, '--name', 'n3');
+    await cluster.start('n3');
+    return () => cluster.json('cluster', 'remove', 'n3');
+  },
+};
+
+/** For one node. */
 export const LONELY_JOIN: Fault = {
   name: 'a new node that starts while its cluster is down',
   findings: { 'node-starting': 'critical' },
@@ -72,7 +86,10 @@ export const LONELY_JOIN: Fault = {
     await cluster.json('cluster', 'join', token, '--name', 'n2');
     await cluster.terminate('n1');
     await cluster.start('n2');
-    return () => cluster.start('n1');
+    return async () => {
+      await cluster.start('n1');
+      await eventually('n2 is removed', async () => (await cluster.cli(['cluster', 'remove', 'n2'])).status === 0);
+    };
   },
 };
 

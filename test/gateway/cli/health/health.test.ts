@@ -37,7 +37,7 @@ it.each<[string, Partial<NodeView>[]]>([
   ['2 nodes are up. The cluster stops if a voter fails.', [{}, {}]],
   [
     '1 of 2 nodes are up. The cluster stops if its only voter fails.',
-    [{}, { ...DOWN, role: 'learner', drained: 'maintenance' }],
+    [{}, { ...DOWN, role: 'learner', mayVote: false, drained: 'maintenance' }],
   ],
 ])('Healthy: %s', async (verdict, nodes) => {
   const { status, text } = await run('health', assessed(clusterOf(nodes)));

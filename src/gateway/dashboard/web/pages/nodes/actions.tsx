@@ -1,7 +1,9 @@
 /** The dialogs that change the membership or move work between nodes. */
 import type { NodeView } from '../../../../../api/admin.ts';
-import { plural } from '../../../../web/format.ts';
+import { removalWarning } from '../../../../../api/voters.ts';
+import { plural, sentence } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
+import { cluster } from '../../stream.ts';
 import { Checkbox, confirmAction, FormDialog, type FormValues, Notice, showDialog, toast } from '../../ui.ts';
 
 /** A node that is down can only enter maintenance. */
@@ -58,12 +60,14 @@ export function confirmRemove({ name, up, volumes }: NodeView): void {
       </Notice>
     )
   );
+  const warning = removalWarning(cluster.peek()?.nodes ?? [], name);
   confirmAction({
     title: `Remove ${name}?`,
     body: (
       <>
         <p>{name} leaves the cluster permanently, and its name cannot be used again.</p>
         {effect}
+        {warning !== null && <Notice tone="warning">{sentence(warning)}</Notice>}
       </>
     ),
     action: 'Remove',
