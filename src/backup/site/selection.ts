@@ -1,5 +1,5 @@
 /** Applies the scope of a restore to the contents of a site. */
-import { matchesSelector, ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, matchesSelector } from '../../base/index.ts';
 import { selectWithRelatives } from '../volumes/items.ts';
 import { accountOf, type SiteContents, type SiteVolume } from './contents.ts';
 import type { Scope } from './scope.ts';
@@ -32,7 +32,8 @@ export function select(scope: Scope, { accounts, volumes, objects }: SiteContent
 
 function selectByLabels(wanted: readonly [string, string][], all: readonly SiteVolume[]): Selection {
   const items = all.map(({ description, header }) => ({ description, backup: header?.id ?? '', isSelected: false }));
-  const matches = selectWithRelatives(items, ({ labels }) => matchesSelector(labels, Object.fromEntries(wanted)));
+  const selector = Object.fromEntries(wanted);
+  const matches = selectWithRelatives(items, ({ labels }) => matchesSelector(labels, selector));
   const ids = new Set(matches.flatMap(({ description, isSelected }) => (isSelected ? description.id : [])));
   if (ids.size === 0) throw missing(`volume with ${wanted.map((label) => label.join('=')).join(' and ')}`);
   const volumes = all.filter(({ description }) => ids.has(description.id));

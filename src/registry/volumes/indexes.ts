@@ -39,6 +39,7 @@ export class VolumeIndexes {
   private readonly writerNodes = new IdGroups<string>();
   private readonly reservedNames = new IdGroups<string>();
   private readonly paddedNames = new IdGroups<string>();
+  private readonly paddedLabels = new IdGroups<string>();
   private readonly hiddenRoots = new IdGroups<string>();
   private readonly traits = new IdGroups<Trait>();
   private readonly labels = new Map<string, IdGroups<string>>();
@@ -87,6 +88,15 @@ export class VolumeIndexes {
     return this.labels.get(key) ?? NO_VALUES;
   }
 
+  /** Like `byLabel`, but ignores white space at the ends of the values. No command reads this index. */
+  byTrimmedLabel(key: string): Omit<IdLookup<string>, 'keys'> {
+    const [exact, padded] = [this.byLabel(key), this.paddedLabels];
+    return {
+      count: (value) => exact.count(value.trim()) + padded.count(`${key}=${value.trim()}`),
+      ids: (value) => [...exact.ids(value.trim()), ...padded.ids(`${key}=${value.trim()}`)].sort((a, b) => a - b),
+    };
+  }
+
   hiddenSnapshotsAt(root: PageRef): VolumeId[] {
     return this.hiddenRoots.ids(keyOfPage(root));
   }
@@ -118,7 +128,7 @@ export class VolumeIndexes {
         this.hiddenRoots.set(keyOfPage(record.root), id, isMember);
       return;
     }
-    if (isPadded(name)) this.paddedNames.set(name.trim(), id, isMember);
+    this.enterPadded(record, isMember);
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
@@ -130,6 +140,12 @@ export class VolumeIndexes {
     for (const expired of record.expiredOwners ?? []) this.expiredOwners.set(expired, id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);
+  }
+
+  private enterPadded({ id, name, labels }: VolumeRecord, isMember: boolean): void {
+    if (isPadded(name)) this.paddedNames.set(name.trim(), id, isMember);
+    for (const [key, value] of Object.entries(labels))
+      if (isPadded(value)) this.paddedLabels.set(`${key}=${value.trim()}`, id, isMember);
   }
 
   private enterLabel(key: string, value: string, id: VolumeId, isMember: boolean): void {

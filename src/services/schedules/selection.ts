@@ -1,6 +1,6 @@
 /** The volumes that a schedule covers, and their groups. */
 import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
-import { matchesSelector, ACCOUNT_LABEL, ArchipelagoError, abbreviate, temporaryKindOf } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, abbreviate, matchesSelector, temporaryKindOf } from '../../base/index.ts';
 import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 
@@ -22,14 +22,11 @@ export function covers({ labels, all }: Selection, volume: VolumeRecord): boolea
 
 export function volumesOf(registry: Registry, selection: Selection): VolumeRecord[] {
   const { indexes } = registry;
-  const idsWith = ([key, value]: [string, string]) => {
-    const index = indexes.byLabel(key);
-    return [...index.keys()].flatMap((each) => (each.trim() === value.trim() ? index.ids(each) : []));
-  };
-  const [rarest] = Object.entries(selection.labels)
-    .map(idsWith)
-    .sort((a, b) => a.length - b.length);
-  const candidates = rarest ? registry.byIds(rarest) : registry.sortedRecords('');
+  const count = ([key, value]: [string, string]) => indexes.byTrimmedLabel(key).count(value);
+  const [rarest] = Object.entries(selection.labels).sort((a, b) => count(a) - count(b));
+  const candidates = rarest
+    ? registry.byIds(indexes.byTrimmedLabel(rarest[0]).ids(rarest[1]))
+    : registry.sortedRecords('');
   return candidates.filter((volume) => covers(selection, volume));
 }
 

@@ -2,7 +2,14 @@
 import type { VolumeState } from '../../api/admin.ts';
 import { combineTests, type FilterValues, valuesOf } from '../../api/filters.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, temporaryKindOf, type VolumeId, volumeIdIn } from '../../base/index.ts';
+import {
+  ACCOUNT_LABEL,
+  ArchipelagoError,
+  matchesSelector,
+  temporaryKindOf,
+  type VolumeId,
+  volumeIdIn,
+} from '../../base/index.ts';
 import {
   doubtOf,
   type IdLookup,
@@ -77,14 +84,14 @@ export function candidatesOf(registry: Registry, query: Query, after = ''): read
   const { label, origin, owner, account } = query;
   const { indexes } = registry;
   let best = query.ids === undefined ? null : [...parseIds(query.ids)];
-  const consider = <Key>(index: IdLookup<Key>, key: Key | null | undefined) => {
+  const consider = <Key>(index: Omit<IdLookup<Key>, 'keys'>, key: Key | null | undefined) => {
     if (key != null && index.count(key) < (best?.length ?? MAX_SORTED)) best = index.ids(key);
   };
   // No single group has the matches of several alternatives.
   if (typeof owner === 'string') consider(indexes.byNode, owner);
   if (typeof account === 'string') consider(indexes.byLabel(ACCOUNT_LABEL), account);
   if (typeof origin === 'string') consider(indexes.byOrigin, registry.idOf(origin));
-  for (const [key, value] of valuesOf(label).map(splitLabel)) consider(indexes.byLabel(key), value);
+  for (const [key, value] of valuesOf(label).map(splitLabel)) consider(indexes.byTrimmedLabel(key), value);
   if (best === null) return registry.sortedRecords(after);
   const records = registry.byIds(best).filter(({ name }) => name > after);
   return records.sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -112,8 +119,9 @@ function hasOrigin(registry: Registry, origin: string): Predicate {
 }
 
 function hasLabel(label: string): Predicate {
-  const [key, value] = splitLabel(label);
-  return ({ labels }) => labels[key] === value;
+  const [key, value = ''] = splitLabel(label);
+  const selector = { [key]: value };
+  return ({ labels }) => matchesSelector(labels, selector);
 }
 
 function hasText(search: string): Predicate {

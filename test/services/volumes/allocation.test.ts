@@ -14,7 +14,10 @@ test('the allocation of a volume waits for a new owner to open it, or is marked 
   await moveTo('n3');
 
   expect(await api('listVolumes', { query: { kind: 'volume' } })).toMatchObject([{ allocatedBytesOutdated: true }]);
-  expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({ allocatedBytes: null, allocatedBytesOutdated: true });
+  expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({
+    allocatedBytes: null,
+    allocatedBytesOutdated: true,
+  });
 
   const waiting = start('volumeInfo', { name: 'disk' });
   await time.pass(200);
@@ -24,13 +27,14 @@ test('the allocation of a volume waits for a new owner to open it, or is marked 
   expect(view).not.toHaveProperty('allocatedBytesOutdated');
 });
 
-it('is unknown, and not 0, after the failure of an owner whose client has detached', async () => {
-  const { api, attach, lose, time } = await newSlowCluster();
+test('the allocation is unknown, and not 0, after the failure of an owner whose client has detached', async () => {
+  const { api, attach, cluster, lose, time } = await newSlowCluster();
   const device = await attach('n3');
   await time.until(write(device, 0, 9));
   device.close();
   await time.pass(2000);
   lose('n3');
+  await time.until(cluster.start('n3'));
 
   expect(await api('volumeInfo', { name: 'disk' })).toMatchObject({ owner: null, allocatedBytes: null });
   const query = { kind: 'volume', fields: 'allocatedBytes' } as const;

@@ -70,6 +70,8 @@ describe.each([FLOOR_LEVEL, LATEST_LEVEL])('at level %d', (level) => {
     await api('labelVolume', { name: 'disk', body: { tier: 'gold' } });
     const body = { name: 'nightly', labels: { tier: 'gold' }, ...SCHEDULE };
     expect(await api('createSchedule', { body })).toMatchObject({ volumes: 2 });
+    for (const label of ['tier=gold', 'tier=gold '])
+      expect(await api('countVolumes', { query: { label } })).toEqual({ total: 2 });
     const view = await api('volumeInfo', { name: 'db ' });
     for (const text of [volumeSheet(view), volumeTable([view], false)]) expect(text).toMatch(/"db ".*tier="gold "/s);
   });

@@ -17,7 +17,7 @@ import { formatTime } from '../../../terminal/times.ts';
 
 const MAX_NAMED_VOLUMES = 5;
 
-export const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => formatLabel(...label));
+const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => formatLabel(...label));
 
 export function scheduleTable(views: readonly ScheduleView[]): string {
   const rows = views.map((view) => [

@@ -4,7 +4,7 @@ import { type Command, Option } from 'commander';
 import { listInPages } from '../../../api/client/pages.ts';
 import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
 import { KEEP_RULES, nounOf } from '../../../api/text/schedules.ts';
-import { ArchipelagoError, pause, plural, retryUntil } from '../../../base/index.ts';
+import { ArchipelagoError, pause, plural, quotePadded, retryUntil } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
 import { connectWithTarget, keyFileOption, keyOf } from '../backup/options.ts';
 import { listFiltered } from '../filtered-lists.ts';
@@ -12,7 +12,7 @@ import { withJobProgress } from '../jobs.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from '../leaf.ts';
 import { removeEach } from '../removals.ts';
 import { parseSettings, type SettingOptions, settingOptions } from './options.ts';
-import { failureReport, forecastText, labelsOf, scheduleSheet, scheduleTable } from './output.ts';
+import { failureReport, forecastText, scheduleSheet, scheduleTable } from './output.ts';
 
 const POLL_MS = 200;
 /** A run outlasts an election and the restart of a node, and so does the wait for it. */
@@ -167,10 +167,11 @@ function infoCommand(): LeafCommand<object> {
       const view = await api('scheduleInfo', { name: args[0]! });
       if (asJson) return { json: view, text: '' };
       warn(view.warnings);
-      const volumes = await listFiltered({ label: labelsOf(view) }, undefined, ({ label }) =>
+      const selector = Object.entries(view.labels).map((label) => label.join('='));
+      const volumes = await listFiltered({ label: selector }, undefined, ({ label }) =>
         listInPages(api, { label, kind: 'volume', fields: 'id,name' }),
       );
-      const names = volumes.map(({ name }) => name);
+      const names = volumes.map(({ name }) => quotePadded(name));
       return { json: view, text: [scheduleSheet(view, names), ...failureReport(view)].join('\n\n') };
     },
   };

@@ -1,8 +1,9 @@
 /** The trash: restoring and purging removed volumes and snapshots, and the retention. */
 import { useSignal } from '@preact/signals';
 import type { TrashEntryView, TrashView } from '../../../../api/admin.ts';
+import { quotePadded } from '../../../../base/portable.ts';
 import { CursorPager } from '../../../web/components/pager.tsx';
-import { formatBytes, formatCount, formatDateTime, exactDuration, plural } from '../../../web/format.ts';
+import { exactDuration, formatBytes, formatCount, formatDateTime, plural } from '../../../web/format.ts';
 import { api } from '../api.ts';
 import { useResource } from '../resource.ts';
 import { can } from '../session.ts';
@@ -184,7 +185,7 @@ const ACTIONS: Column<TrashEntryView> = {
 function showRestore(entry: TrashEntryView): void {
   const submit = async ({ name = '' }: FormValues) => {
     await api('restoreFromTrash', { name: `id:${entry.id}`, body: { name } });
-    toast(`Restored ${entry.kind} ${name}.`);
+    toast(`Restored ${entry.kind} ${quotePadded(name)}.`);
   };
   showDialog(
     <FormDialog title={`Restore the ${entry.kind}`} action="Restore" onSubmit={submit}>
@@ -215,7 +216,7 @@ function confirmPurge(entry: TrashEntryView): void {
     danger: true,
     async run() {
       await api('purgeFromTrash', { name: `id:${entry.id}` });
-      toast(`Purged ${entry.kind} ${entry.name}.`);
+      toast(`Purged ${entry.kind} ${quotePadded(entry.name)}.`);
     },
   });
 }

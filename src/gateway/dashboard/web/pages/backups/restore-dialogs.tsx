@@ -25,7 +25,7 @@ export function showRestore(source: Source, backup: BackupView): void {
   showDialog(
     <FormDialog title="Restore a backup" action="Restore" onSubmit={submit}>
       <p>{titleOf(backup)} becomes a new volume. No existing volume changes.</p>
-      <Field label="Name" name="name" required initial={`${backup.volume}-restored`} />
+      <Field label="Name" name="name" required initial={`${backup.volume.trim()}-restored`} />
       <VolumeOptions />
     </FormDialog>,
   );

@@ -2,6 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 import type { FamilyMember, FamilyView } from '../../../../../api/admin.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatBytes, formatCount, plural } from '../../../../web/format.ts';
 import { type Resource, useResource } from '../../resource.ts';
 import { Badge, Button, Card, Icon, Loaded, Name, Page, Time } from '../../ui.ts';
@@ -31,7 +32,7 @@ export function FamilyPage({ id }: { id: string }) {
   return (
     <Page
       title="Family tree"
-      parents={[VOLUMES_PARENT, [name, volumeLink(id)]]}
+      parents={[VOLUMES_PARENT, [quotePadded(name), volumeLink(id)]]}
       description={description}
       actions={clone}
     >
