@@ -58,6 +58,7 @@ export { isJournal, JOURNAL_PREFIXES } from './journal.ts';
 export {
   ACCOUNT_LABEL,
   BACKUP_BASE_LABEL,
+  BACKUP_DAMAGE_LABEL,
   BACKUP_PART_LABEL,
   BACKUP_SESSION_LABEL,
   CLAIM_LABEL,
@@ -106,7 +107,15 @@ export {
   zoneProblem,
 } from './names.ts';
 export { type ComparedVersion, FIRST_VERSION_NUMBER, toComparedVersion } from './object-versions.ts';
-export { formatLabel, isPadded, matchesSelector, quotePadded, refusePadded, refusePaddedLabels, refusePaddedSuffix } from './padding.ts';
+export {
+  formatLabel,
+  isPadded,
+  matchesSelector,
+  quotePadded,
+  refusePadded,
+  refusePaddedLabels,
+  refusePaddedSuffix,
+} from './padding.ts';
 export { PAST_FEATURES, wasEnabled } from './past-features.ts';
 export {
   type FoundPerson,

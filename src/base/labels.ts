@@ -15,6 +15,8 @@ export const EXPORT_LABEL = 'archipelago/export';
 export const BACKUP_SESSION_LABEL = 'archipelago/backup-session';
 /** Followed by a target's key, marks a base. The value is a backup id, and setting it causes that backup's event. */
 export const BACKUP_BASE_LABEL = 'archipelago/backup-base.';
+/** Followed by a target's key, on a base: the id of its backup, if that has failed its last verification. */
+export const BACKUP_DAMAGE_LABEL = 'archipelago/backup-damaged.';
 /** Followed by a target's key, marks a snapshot that site backups store. That is no backup of its volume. */
 export const BACKUP_PART_LABEL = 'archipelago/backup-part.';
 /** With the value `true`, marks a snapshot whose protection comes from `gc adopt` and not from an operator. */
@@ -109,6 +111,7 @@ export const RESERVED_LABELS: Readonly<Record<string, LabelPolicy>> = {
   [FORMATTING_LABEL]:     policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
   [INDEX_DAMAGE_LABEL]:   policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
   [USERS_LOST_LABEL]:     policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
+  [BACKUP_DAMAGE_LABEL]:  policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [REPLACED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   'archipelago/':         policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [UNFINISHED_LABEL]:     policy('operator', 'keep', 'drop', 'drop',             'keep',             1),

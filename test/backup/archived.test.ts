@@ -36,7 +36,7 @@ it('fails a verification and a restore, which takes no archived chunk for lost',
   const before = files.size;
   expect(await verifyBackups([], context, EMPTY_SHARE)).toMatchObject({ ok: false, backups: [{ damagedChunks: 2 }] });
   await expect(restoreBackup({ id, name: 'copy', acceptLoss: true }, context)).rejects.toThrow('archive storage class');
-  expect(files.size).toBe(before);
+  expect([files.size, files.has(`damaged/backup-${id}`)]).toEqual([before + 1, true]);
 });
 
 it.each([{ full: true }, {}, { isRetrieved: true }])(

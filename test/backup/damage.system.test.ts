@@ -141,7 +141,7 @@ it('refuses hostile manifests that have valid checksums, and marks no chunk beca
   for (const fields of [{ chunkSize: 0 }, { chunkSize: 2 ** 40 }, { size: -1 }, { id: '0'.repeat(16) }, { size: 512 }])
     await expect(forge(fields)).rejects.toMatchObject(failure('corrupt'));
   expect(await verifyBackups([], context)).toMatchObject({ ok: false });
-  expect(globSync(`${root}/damaged/*`)).toEqual([]);
+  expect(globSync(`${root}/damaged/!(backup-*)`)).toEqual([]);
 });
 
 it('reports a backup that is removed during its restore as removed, not as damaged', async () => {

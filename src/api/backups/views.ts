@@ -51,6 +51,7 @@ export const backupList = (z: Zod) =>
       .array(
         backupView(z).extend({
           diverged: z.literal(true).exactOptional().describe('a standby was promoted with earlier data'),
+          damaged: z.literal(true).exactOptional().describe('its last verification has failed'),
         }),
       )
       .describe('oldest first'),
@@ -71,6 +72,7 @@ export const backupVerification = (z: Zod) =>
         damagedChunks: z.number().describe('missing chunks included'),
         problems: z.array(z.string()).describe('at most the first 100'),
         sourceDamage: backupView(z).shape.sourceDamage,
+        part: z.string().optional().describe('only for a part of a site backup, which the list of backups omits'),
       }),
     ),
     chunks: z.number(),

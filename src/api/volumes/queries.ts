@@ -81,7 +81,11 @@ export const coverageView = (z: Zod) =>
       .nullable()
       .describe('the newest existing one that is not internal'),
     lastBackup: z
-      .object({ id: z.string(), snapshotAt: timestamp(z) })
+      .object({
+        id: z.string(),
+        snapshotAt: timestamp(z),
+        damaged: z.literal(true).optional().describe('only if it has failed its last `backup verify`'),
+      })
       .nullable()
       .describe('the finished backup with the newest base snapshot; if null, a target may still have backups'),
   });

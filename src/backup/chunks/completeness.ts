@@ -4,6 +4,7 @@ import { PARALLEL_LOOKUPS, PARALLEL_REQUESTS } from '../context.ts';
 import type { ChunkHashes } from '../table.ts';
 import { CHUNKS, DAMAGED, listNames, MANIFESTS, SIZES, UNCONFIRMED } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
+import { isVerdictMarker } from '../target/verdicts.ts';
 import { ChunkIndex } from './chunk-index.ts';
 import { type ChunkFile, hashOf, shardOf } from './chunks.ts';
 import { readDeletionLists } from './deletion-lists.ts';
@@ -26,7 +27,7 @@ interface CheckOptions {
 /** Returns the names of the chunk files that are damaged, or that a prune may delete. */
 export async function readUnusable(target: Target): Promise<Set<string>> {
   const [lists, damaged] = await Promise.all([readDeletionLists(target), listNames(target, DAMAGED)]);
-  return new Set([...lists.values(), damaged].flat());
+  return new Set([...lists.values(), damaged.filter((name) => !isVerdictMarker(name))].flat());
 }
 
 /**

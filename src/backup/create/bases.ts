@@ -1,6 +1,6 @@
 /** The label of a base snapshot, which is also the cluster's record of a volume's last backup. */
 import type { SnapshotIdentity } from '../../api/backups/sessions.ts';
-import { ArchipelagoError, BACKUP_BASE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
+import { ArchipelagoError, BACKUP_BASE_LABEL, BACKUP_DAMAGE_LABEL, BACKUP_PART_LABEL } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header } from '../manifest.ts';
 import { sha256 } from '../target/format.ts';
@@ -46,6 +46,22 @@ export async function releaseBases(backupIds: readonly string[], context: Cluste
   } catch (error) {
     const { message } = ArchipelagoError.from(error, 'releasing the base snapshots');
     return [`until a volume's next backup, the cluster may show a removed backup as its last one: ${message}`];
+  }
+}
+
+/** Records on the bases which of their backups are damaged, for the volumes' coverage. */
+export async function markBases(verdicts: readonly { id: string; ok: boolean }[], context: ClusterContext) {
+  const { client, target, signal } = context;
+  const targetKey = await targetKeyOf(target);
+  const [baseKey, damageKey] = [BACKUP_BASE_LABEL + targetKey, BACKUP_DAMAGE_LABEL + targetKey];
+  const isIntact = new Map(verdicts.map(({ id, ok }) => [id, ok]));
+  const options = { signal, timeoutMs: TIMEOUT_MS };
+  const query = { kind: 'snapshot', fields: 'id,labels' } as const;
+  for (const { id, labels } of await client.request('listVolumes', { query }, options)) {
+    const backupId = labels[baseKey] ?? '';
+    const mark = isIntact.get(backupId) ? null : backupId;
+    if (isIntact.has(backupId) && mark !== (labels[damageKey] ?? null))
+      await client.request('labelVolume', { name: `id:${id}`, body: { [damageKey]: mark } }, options);
   }
 }
 

@@ -10,6 +10,7 @@ import { listManifestFiles, type ManifestFile } from '../manifest-files.ts';
 import { ArchivedError, hasCode, isUnreadable } from '../target/errors.ts';
 import { listNames, UNCONFIRMED } from '../target/format.ts';
 import type { Target } from '../target/target.ts';
+import { listDamagedBackups } from '../target/verdicts.ts';
 import { divergedBackups } from './succession.ts';
 import { Timeline } from './timeline.ts';
 
@@ -28,9 +29,11 @@ export async function listBackups(context: TargetContext): Promise<BackupList> {
   const { headers, unreadable } = await listHeaders(context);
   const ofVolumes = headers.filter(({ part }) => part === undefined);
   const diverged = divergedBackups(ofVolumes);
+  const damaged = await listDamagedBackups(context.target);
   const backups = ofVolumes.map((each) => ({
     ...viewOf(each),
     ...(diverged.has(each) && { diverged: true as const }),
+    ...(damaged.has(each.id) && { damaged: true as const }),
   }));
   return { backups, unreadable, ...(context.target.identity.isEmpty && { noTarget: true }) };
 }

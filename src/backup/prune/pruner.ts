@@ -13,6 +13,7 @@ import { readNeededChunks } from '../layers/chunk-groups.ts';
 import { forEachManifest, type ManifestFile } from '../manifest-files.ts';
 import { ArchivedError, FullBucketError, hasCode } from '../target/errors.ts';
 import { DAMAGED, listNames, MANIFESTS, RESTORING } from '../target/format.ts';
+import { removeStaleVerdicts } from '../target/verdicts.ts';
 import { confirmComplete, expireLeftovers, sweepWriters } from './leftovers.ts';
 import { References } from './references.ts';
 import { deleteUnannounced } from './unannounced.ts';
@@ -66,8 +67,8 @@ export class Pruner {
     await this.references.update(this.report);
     // Markers are read before the chunks are listed, so a marked file that the listing lacks has been deleted.
     const markers = await readDeletionLists(target);
-    for (const name of await listNames(target, DAMAGED))
-      if (CHUNK_NAME.test(name)) markers.set(`${DAMAGED}/${name}`, [name]);
+    const damaged = await listNames(target, DAMAGED);
+    for (const name of damaged) if (CHUNK_NAME.test(name)) markers.set(`${DAMAGED}/${name}`, [name]);
     await this.sweep(new Set([...markers.values()].flat()));
     await this.deleteSurplusCopies();
     // The list of another prune never expires: that prune may be paused, and delete its files at any later time.
@@ -78,6 +79,7 @@ export class Pruner {
       await target.remove(key);
       this.report();
     });
+    await removeStaleVerdicts(target, damaged, this.report);
     await confirmComplete(this.context, this.report);
   }
 

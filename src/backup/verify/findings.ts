@@ -3,6 +3,7 @@ import type { BackupVerification } from '../../api/backups/views.ts';
 import { type BackupDamage, MAX_DAMAGED_VOLUMES } from '../../api/schedules.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import { markBases } from '../create/bases.ts';
 import { listHeaders } from '../history/list.ts';
 import { schedulesAt } from '../identity.ts';
 import type { Header } from '../manifest.ts';
@@ -36,13 +37,22 @@ export async function updateFindings<Result extends { warnings: string[]; backup
   context: ClusterContext,
 ): Promise<Result> {
   try {
-    await reportDamage(result.backups ?? [], context);
+    const { backups = [] } = result;
+    await Promise.all([reportDamage(backups, context), updateBases(backups, context)]);
     return result;
   } catch (error) {
     const { message } = ArchipelagoError.from(error, 'reporting the damage');
-    const warning = `until the next scheduled run, the finding backup-damaged may be outdated: ${message}`;
+    const warning = `the finding backup-damaged and the state of last backups may be outdated: ${message}`;
     return { ...result, warnings: [...result.warnings, warning] };
   }
+}
+
+async function updateBases(verdicts: Verdicts, context: ClusterContext): Promise<void> {
+  if (verdicts.length === 0) return;
+  await markBases(verdicts, context).catch((error: unknown) => {
+    // A cluster that does not respond may have nothing to do with this target.
+    if (verdicts.some(({ ok }) => !ok)) throw error;
+  });
 }
 
 async function reportDamage(known: Verdicts, context: ClusterContext): Promise<void> {

@@ -29,6 +29,7 @@ import { expectRemoved, readHeader, readStoredManifest, type StoredManifest } fr
 import { findManifestFiles, forEachManifest, listManifestFiles, type ManifestFile } from '../manifest-files.ts';
 import { ArchivedError, hasCode, isUnreadable, noSuchBackup, notATarget } from '../target/errors.ts';
 import { DAMAGED, listNames, MANIFESTS } from '../target/format.ts';
+import { recordVerdicts } from '../target/verdicts.ts';
 
 const MAX_PROBLEMS = 100;
 /** Beyond this many in all, each further backup reports one problem. */
@@ -130,8 +131,19 @@ class Verifier {
       if (isWholeTarget) warnings.push(...(await this.checkUnlisted().catch(warnIfForbidden)));
       else if (this.hasUnlistedChunks) warnings.push(UNLISTED_WARNING);
     }
+    await this.record(backups);
     if (this.markerProblem !== null) warnings.push(this.markerProblem);
     return { ok: backups.every(({ ok }) => ok), backups, ...this.totals, warnings };
+  }
+
+  /** A target that refuses the markers must not cost the verdicts. */
+  private async record(verdicts: readonly Verdict[]): Promise<void> {
+    await recordVerdicts(this.context.target, this.marked, verdicts, () => this.report()).catch((error: unknown) => {
+      this.context.signal.throwIfAborted();
+      if (hasCode(error, 'read-only')) return;
+      const { message } = ArchipelagoError.from(error, 'recording the verdicts');
+      this.markerProblem ??= `the list of backups will not show this result: ${message}`;
+    });
   }
 
   /**
@@ -191,8 +203,15 @@ class Verifier {
     const named = damaged.slice(0, this.reportedProblems < MAX_TOTAL_PROBLEMS ? MAX_PROBLEMS : 1);
     this.reportedProblems += named.length;
     const problems = [found.indexProblem ?? [], named.map((hash) => this.problemOf(hash))].flat();
-    const { sourceDamage } = manifest.header;
-    return { id, ok, damagedChunks: damaged.length, problems, ...(sourceDamage && { sourceDamage }) };
+    const { sourceDamage, part } = manifest.header;
+    return {
+      id,
+      ok,
+      damagedChunks: damaged.length,
+      problems,
+      ...(sourceDamage && { sourceDamage }),
+      ...(part && { part }),
+    };
   }
 
   private async findDamaged(manifest: StoredManifest): Promise<Damage> {

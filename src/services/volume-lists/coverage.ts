@@ -1,7 +1,7 @@
 /** The schedules, snapshots and backups of volumes, from the registry alone: no backup target is read. */
 import type { CoverageGap, CoverageView } from '../../api/admin.ts';
 import { BACKUP_ID } from '../../api/backups/views.ts';
-import { BACKUP_BASE_LABEL } from '../../base/index.ts';
+import { BACKUP_BASE_LABEL, BACKUP_DAMAGE_LABEL } from '../../base/index.ts';
 import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { overdueMs } from '../schedules/cron.ts';
 import { covers } from '../schedules/selection.ts';
@@ -58,8 +58,10 @@ export class Coverage {
   lastBackupOf(volume: VolumeRecord): CoverageView['lastBackup'] {
     for (const { labels, createdAt } of this.allChildrenOf(volume).reverse())
       for (const key in labels)
-        if (key.startsWith(BACKUP_BASE_LABEL) && BACKUP_ID.test(labels[key]!) && !this.lostLabels.includes(key))
-          return { id: labels[key]!, snapshotAt: createdAt };
+        if (key.startsWith(BACKUP_BASE_LABEL) && BACKUP_ID.test(labels[key]!) && !this.lostLabels.includes(key)) {
+          const isDamaged = labels[BACKUP_DAMAGE_LABEL + key.slice(BACKUP_BASE_LABEL.length)] === labels[key];
+          return { id: labels[key]!, snapshotAt: createdAt, ...(isDamaged && { damaged: true }) };
+        }
     return null;
   }
 

@@ -99,7 +99,7 @@ it.each([
 ] as const)('marks a damaged chunk that an unreadable %s hides; next backup is full: %s', async (unreadable, full) => {
   const { site } = await siteWithHiddenDamage(unreadable);
   expect(await site.verify()).toMatchObject({ ok: false, warnings: [UNLISTED_DAMAGE] });
-  expect([...site.files.keys()].filter((key) => key.startsWith('damaged/'))).toHaveLength(1);
+  expect([...site.files.keys()].filter((key) => /^damaged\/(?!backup-)/.test(key))).toHaveLength(1);
   expect(await site.check(await site.backUp({ full }))).toEqual([]);
 });
 

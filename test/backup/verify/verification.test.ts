@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { describe, expect, it, vi } from 'vitest';
 import { MemoryFiles } from '../../../chaos/fixtures/memory-target.ts';
 import { chunkKey, compressChunk } from '../../../src/backup/chunks/chunks.ts';
+import { listBackups } from '../../../src/backup/history/list.ts';
 import { readManifest } from '../../../src/backup/manifest.ts';
 import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { listNames, sha256 } from '../../../src/backup/target/format.ts';
@@ -119,7 +120,26 @@ it('marks a file that the server has lost, but nothing in an outage', async () =
   await expect(restoresAs(failing('unavailable'), id, imageOf(1))).rejects.toMatchObject({ code: 'unavailable' });
   expect(await listNames(target, 'damaged')).toEqual([]);
   expect(await verifyBackups([], contextOf(failing('io-error')))).toMatchObject({ ok: false });
-  expect(await listNames(target, 'damaged')).toHaveLength(1);
+  expect(await listNames(target, 'damaged')).toHaveLength(2);
   expect(await verifyBackups([], contextOf(target), NO_SHARE)).toMatchObject({ ok: true });
+  expect(await listNames(target, 'damaged')).toEqual([]);
+});
+
+it('lists a backup as damaged until it passes a verification, and forgets a removed one', async () => {
+  const { files, target, context, id, keys } = await start(imageOf(1));
+  const intact = await backUp(target, imageOf(2));
+  const damagedIds = async () => (await listBackups(context)).backups.flatMap((each) => (each.damaged ? each.id : []));
+  const chunk = files.get(keys[0]!)!;
+  files.delete(keys[0]!);
+  await verifyBackups([], context);
+  expect(await damagedIds()).toEqual([id]);
+  await verifyBackups([intact], context);
+  expect(await damagedIds()).toEqual([id]);
+  files.set(keys[0]!, chunk);
+  await verifyBackups([id], context);
+  expect(await damagedIds()).toEqual([]);
+  files.delete(keys[0]!);
+  await verifyBackups([], context);
+  await removeBackups([id], context);
   expect(await listNames(target, 'damaged')).toEqual([]);
 });

@@ -3,7 +3,7 @@
 import { Option } from 'commander';
 import type { BackupList } from '../../../api/backups/views.ts';
 import { damageWarnings } from '../../../backup/source-damage.ts';
-import { quotePadded, ArchipelagoError } from '../../../base/index.ts';
+import { ArchipelagoError, quotePadded } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -51,15 +51,16 @@ export const listCommand = (): LeafCommand<ObjectListOptions & { diverged?: true
       .filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name))
       .filter(({ diverged }) => diverged || !call.options.diverged);
     warn(backups.flatMap(damageWarnings));
+    warn(backups.flatMap(({ id, damaged }) => (damaged ? `backup ${id} has failed its last verification` : [])));
     return { json: backups, text: backups.length === 0 ? 'No backups.' : backupTable(backups) };
   },
 });
 
 function backupTable(backups: BackupList['backups']): string {
   const hasSources = backups.some(({ snapshotName, group }) => snapshotName || group);
-  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule, snapshotName, group, diverged }) => [
+  const rows = backups.map(({ id, volume, snapshotAt, size, dataBytes, schedule, snapshotName, group, ...marks }) => [
     id,
-    quotePadded(volume) + (diverged ? ' (diverged)' : ''),
+    quotePadded(volume) + (marks.diverged ? ' (diverged)' : '') + (marks.damaged ? ' (damaged)' : ''),
     formatTime(snapshotAt),
     formatSize(size),
     formatSize(dataBytes),

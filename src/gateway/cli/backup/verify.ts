@@ -1,6 +1,7 @@
 /** `archipelago backup verify`. */
 
 import type { BackupVerification } from '../../../api/backups/views.ts';
+import { describeVerified } from '../../../api/text/verifications.ts';
 import { plural } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
@@ -34,6 +35,6 @@ function verificationReport({ backups, chunks, readBytes }: BackupVerification):
   ]);
   for (const { id, sourceDamage } of backups)
     if (sourceDamage !== undefined) details.push(`Backup ${id} was taken of damaged data: ${visible(sourceDamage)}.`);
-  const amount = `${plural(backups.length, 'backup')} (${plural(chunks, 'chunk')}, ${formatSize(readBytes)})`;
+  const amount = `${describeVerified(backups)} (${plural(chunks, 'chunk')}, ${formatSize(readBytes)})`;
   return [...details, `Verified ${amount}: ${damaged.length || 'none'} damaged.`].join('\n');
 }

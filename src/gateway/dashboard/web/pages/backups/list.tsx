@@ -6,7 +6,9 @@ import { query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
 import { health } from '../../live-health.ts';
 import {
+  Badge,
   Button,
+  Notice,
   Card,
   type Column,
   Empty,
@@ -160,6 +162,7 @@ function Backups({ source }: { source: Source }) {
             Verify all
           </Button>
         </div>
+        {damageNotice(backups)}
         {unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(source, entry))}
         <Table
           label="Backups"
@@ -176,12 +179,24 @@ function Backups({ source }: { source: Source }) {
   return <Loaded resource={list}>{content}</Loaded>;
 }
 
-function volumeCell({ volume, snapshotName, group }: BackupView) {
+function damageNotice(backups: BackupList['backups']) {
+  const count = backups.filter(({ damaged }) => damaged).length;
+  if (count === 0) return null;
+  return (
+    <Notice tone="danger">
+      The last verification has found {plural(count, 'damaged backup')}. A new backup of the same data repairs them. Verify
+      again afterwards.
+    </Notice>
+  );
+}
+
+function volumeCell({ volume, snapshotName, group, damaged, sourceDamage }: BackupList['backups'][number]) {
   const origin = [snapshotName, group && `in a group of ${plural(group.members, 'volume')}`].filter(Boolean).join(', ');
   return (
     <>
       <div>
-        <Name text={volume} />
+        <Name text={volume} /> {damaged && <Badge tone="danger">Damaged</Badge>}{' '}
+        {sourceDamage !== undefined && <Badge tone="warning">Taken of damaged data</Badge>}
       </div>
       {origin !== '' && (
         <div class="muted small">

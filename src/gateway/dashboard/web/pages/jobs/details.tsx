@@ -24,6 +24,7 @@ import type { JobView } from '../../views.ts';
 import { type Outcome, warningFact } from './outcome.ts';
 import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
 import { describeSiteRestore, describeVolumeRestore } from './restore-outcomes.tsx';
+import { describeVerified } from '../../../../../api/text/verifications.ts';
 
 /** The download has all of them. */
 const MAX_PROBLEMS = 20;
@@ -75,11 +76,11 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
     'backup-verify',
     ({ backups, chunks, warnings }: Output<'verifyBackups'>) => ({
       facts: [
-        ['Verified', `${plural(backups.length, 'backup')}, ${plural(chunks, 'chunk')}`],
+        ['Verified', `${describeVerified(backups)}, ${plural(chunks, 'chunk')}`],
         ...warnings.map(warningFact),
       ],
-      problems: backups.flatMap(({ id, problems }) => problems.map((problem) => `Backup ${id}: ${problem}`)),
-      advice: 'Back up the volumes again. That resends the damaged chunks whose data they still have.',
+      problems: backups.flatMap(({ id, part, problems }) => problems.map((problem) => `${part ? 'Part' : 'Backup'} ${id}: ${problem}`)),
+      advice: 'Back up the volumes again, which resends the damaged chunks that they still have. Then verify again.',
     }),
   ],
   [

@@ -3,7 +3,7 @@ import type { VolumeOrder } from '../../../../../api/admin.ts';
 import { CLAIM_LABEL } from '../../../../../base/labels.ts';
 import { formatBytes, formatCount, plainText, plural } from '../../../../web/format.ts';
 import { labelLines } from '../../../../web/texts.ts';
-import { type Column, Icon, Name, Time } from '../../ui.ts';
+import { type Column, Icon, Name, Status, Time } from '../../ui.ts';
 import { stateBadges } from './badges.tsx';
 import { schedulesSummary } from './coverage.tsx';
 import type { Listing, Row, Statistics } from './listing.ts';
@@ -80,5 +80,6 @@ function childrenCell(row: Row) {
 }
 
 function backupCell({ coverage }: Row) {
+  if (coverage?.lastBackup?.damaged) return <Status tone="danger">Damaged</Status>;
   return coverage?.lastBackup ? <Time value={coverage.lastBackup.snapshotAt} /> : muted('No record');
 }

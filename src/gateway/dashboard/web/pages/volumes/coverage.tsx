@@ -91,7 +91,11 @@ export function CoverageCard({ volume: { id, name } }: { volume: Target }) {
           ]
         : ['Last snapshot', 'None'],
       backup
-        ? ['Last backup', <Time value={backup.snapshotAt} />, `the point in time of backup ${backup.id}`]
+        ? [
+            'Last backup',
+            backup.damaged ? 'Damaged' : <Time value={backup.snapshotAt} />,
+            `${backup.damaged ? '' : 'the point in time of '}backup ${backup.id}`,
+          ]
         : ['Last backup', 'No record', 'a target may still have older backups'],
       ['Kept in the cluster', plural(snapshots, 'snapshot')],
     ];
@@ -100,6 +104,9 @@ export function CoverageCard({ volume: { id, name } }: { volume: Target }) {
         <div class="coverage stack">
           <Stats items={items} />
           {running && <JobSummary job={running} />}
+          {backup?.damaged && (
+            <Notice tone="danger">The last backup has failed its verification. Back up the volume again.</Notice>
+          )}
           {gapNotice(schedules)}
           {schedules.map((schedule) => failureNotice(schedule, name))}
         </div>
