@@ -12,6 +12,9 @@ const PARALLEL_CHECKS = 3;
 /** Unresponsive targets delay the checks behind them. `doctor` waits 40 s for the response. */
 const CHECKS_WITHIN_MS = 35_000;
 
+/** The watchdog of the process does not bound the preparation: each retry counts as progress. */
+const PREPARE_WITHIN_MS = 40_000;
+
 export interface ScheduleOptions {
   readonly raft: RaftNode;
   readonly backupProcesses: BackupProcesses;
@@ -24,7 +27,7 @@ export async function prepareTarget(
   request: Preparation & { readonly target: TargetReference },
   signal: AbortSignal,
 ): Promise<{ target: ScheduleTarget; uncheckedNodes: string[]; warnings: string[] }> {
-  const { id, isEncrypted, warnings } = await options.backupProcesses.run('prepare', request, { signal });
+  const { id, isEncrypted, warnings } = await prepareInTime(cluster, options, request, signal);
   const target = { location: request.target.location, id, ...(isEncrypted && { encrypted: isEncrypted }) };
   const voters = options.raft.status().voters.filter((node) => node !== cluster.node);
   const checks = await Promise.allSettled(voters.map((node) => cluster.atNode(node, 'checkBackupTarget', target)));
@@ -32,6 +35,24 @@ export async function prepareTarget(
   const problem = problems.find(({ code }) => code !== 'no-space' || !request.mayBeFull);
   if (problem !== undefined) throw ArchipelagoError.fromBody(problem);
   return { target, warnings, uncheckedNodes: voters.filter((_, index) => checks[index]!.status === 'rejected') };
+}
+
+async function prepareInTime(
+  { clock }: ClusterAccess,
+  { backupProcesses }: ScheduleOptions,
+  request: Preparation & { readonly target: TargetReference },
+  signal: AbortSignal,
+) {
+  const deadline = new AbortController();
+  const timer = clock.setTimer(PREPARE_WITHIN_MS, () => {
+    const message = `the target ${request.target.location} has not responded within ${PREPARE_WITHIN_MS / 1000} s`;
+    deadline.abort(new ArchipelagoError('timeout', message, { hint: 'check that its mount or S3 server responds' }));
+  });
+  try {
+    return await backupProcesses.run('prepare', request, { signal: AbortSignal.any([signal, deadline.signal]) });
+  } finally {
+    timer.cancel();
+  }
 }
 
 /** Omits paused schedules, because the check writes, and their target may belong to another site. */

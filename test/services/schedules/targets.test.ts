@@ -1,9 +1,9 @@
-/** The checks of backup targets that `doctor` requests. */
+/** The checks of backup targets for new schedules, and for `doctor`. */
 import { setImmediate } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { ClusterAccess } from '../../../src/cluster/cluster-access.ts';
-import { checkActiveTargets, type ScheduleOptions } from '../../../src/services/schedules/targets.ts';
+import { checkActiveTargets, prepareTarget, type ScheduleOptions } from '../../../src/services/schedules/targets.ts';
 
 it('reports each target in time if many are unresponsive, and ends their checks', async () => {
   const clock = new ManualClock();
@@ -24,4 +24,21 @@ it('reports each target in time if many are unresponsive, and ends their checks'
     ...hung.map((location) => ({ location, error: { code: 'timeout' } })),
   ]);
   expect(running.map(({ aborted }) => aborted)).toEqual([true, true, true]);
+});
+
+it('ends the preparation of a target that hangs', async () => {
+  const clock = new ManualClock();
+  const run = (_name: string, _request: object, { signal }: { signal: AbortSignal }) =>
+    new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+  const options = { backupProcesses: { run } } as unknown as ScheduleOptions;
+  const request = { target: { location: '/hung' } };
+
+  const preparing = prepareTarget(
+    { clock } as unknown as ClusterAccess,
+    options,
+    request,
+    new AbortController().signal,
+  );
+  clock.advance(40_000);
+  await expect(preparing).rejects.toMatchObject({ code: 'timeout', message: expect.stringContaining('/hung') });
 });
