@@ -12,6 +12,8 @@ export const FEATURES = {
   recordedLengths: 8,
   /** Of two concurrent requests that create the same account, the registry refuses the second. */
   firstUsers: 8,
+  /** The job of a schedule's manual run names its caller. */
+  runCallers: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -95,14 +95,24 @@ export const COMMANDS = {
 
 type Commands = typeof COMMANDS;
 
+/** An optional field was added at a later level than its command. `levelOf` must name it. */
+type FieldsOf<Schemas> = {
+  readonly [Key in keyof Schemas as Schemas[Key] extends z.ZodExactOptional ? never : Key]: Frozen<
+    z.output<Schemas[Key]>
+  >;
+} & {
+  readonly [Key in keyof Schemas as Schemas[Key] extends z.ZodExactOptional ? Key : never]?: Frozen<
+    z.output<Schemas[Key]>
+  >;
+};
+
 /**
  * A command in the Raft log. Commands carry their preconditions, such as a volume's id and epoch, so an entry that
  * commits late is harmless.
  */
 export type Command = {
-  readonly [Type in keyof Commands]: { readonly type: Type } & {
-    readonly [Key in keyof Commands[Type]['fields']]: Frozen<z.output<Commands[Type]['fields'][Key]>>;
-  } & (Type extends BoundType ? { readonly basis?: Basis } : unknown);
+  readonly [Type in keyof Commands]: { readonly type: Type } & FieldsOf<Commands[Type]['fields']> &
+    (Type extends BoundType ? { readonly basis?: Basis } : unknown);
 }[keyof Commands];
 
 /** The result type of each command. */
@@ -129,6 +139,7 @@ export function levelOf(command: Command): number {
   if (command.type === 'addRestoredUsers' && command.users.some(hasPeopleFields)) return PAST_FEATURES.people;
   if ((command.type === 'createToken' || command.type === 'restoreToken') && hasBucketFields(command.token))
     return PAST_FEATURES.tokenBuckets;
+  if (command.type === 'beginRun' && command.startedBy !== undefined) return FEATURES.runCallers;
   if (command.type === 'addUser' && command.isFirst) return FEATURES.firstUsers;
   if (command.type === 'addUser' && hasKeyFields(command.user)) return PAST_FEATURES.namedKeys;
   if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return PAST_FEATURES.namedKeys;

@@ -160,6 +160,7 @@ export const FATES = {
     promotions: ['keep', 'ignore', 'omit', same('id', 'clusterId', 'noticedAt', 'isAccepted')],
     runningSince: ['keep', 'ignore', 'omit'],
     isAutomatic: ['keep', 'ignore', 'omit'],
+    startedBy: ['keep', 'ignore', 'omit'],
     unfinishedSweep: ['keep', 'ignore', 'omit', { ...same('targetId', 'startedAt'), errors: error }],
     lastSuccessAt: ['keep', 'ignore', 'omit'],
     last: ['keep', 'ignore', 'omit', {

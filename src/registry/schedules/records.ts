@@ -129,6 +129,8 @@ export const scheduleRecord = z.strictObject({
   unfinishedSweep: z
     .strictObject({ targetId: z.string(), startedAt: time, errors: z.array(errorBody) })
     .exactOptional(),
+  /** Level 8: the caller who has requested the unfinished run. */
+  startedBy: z.string().exactOptional(),
 });
 
 export type KnownPromotion = Frozen<z.output<typeof knownPromotion>>;

@@ -95,9 +95,10 @@ export const scheduleCommands = {
 
   /** `after` is the latest start in the proposer's registry, so only one of two leaders starts a run that is due. */
   beginRun: command(
-    { run: scheduleRun, after: time },
+    { run: scheduleRun, after: time, startedBy: z.string().exactOptional() },
     scheduleRecord,
-    (state, { run, after }) => state.putSchedule(withRun(state, run, after)),
+    (state, { run, after, startedBy }) =>
+      state.putSchedule({ ...withRun(state, run, after), ...(startedBy !== undefined && { startedBy }) }),
     PAST_FEATURES.schedules,
   ),
 
@@ -113,7 +114,12 @@ export const scheduleCommands = {
     { run: scheduleRun, finishedAt: time, outcome: runOutcome },
     scheduleRecord,
     (state, { run, finishedAt, outcome }) => {
-      const { resumedAt: _, isAutomatic: _isAutomatic, ...schedule } = runningSchedule(state, run);
+      const {
+        resumedAt: _,
+        isAutomatic: _isAutomatic,
+        startedBy: _startedBy,
+        ...schedule
+      } = runningSchedule(state, run);
       checkTime(finishedAt);
       // A sweep may have ended during a run that only passes on the verification of its start.
       const isPassedOn = outcome.verification?.at !== run.startedAt && schedule.verifyDays !== 0;

@@ -2,7 +2,7 @@
 
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { type Principal, requireRole } from '../../api/roles.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Schedule } from '../../registry/index.ts';
 import { forecastOf } from './forecast.ts';
@@ -59,7 +59,8 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       const schedule = await findToChange(cluster, name, principal);
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null) throw superseded;
-      return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule));
+      const caller = supports(registry.level, 'runCallers') && { startedBy: principal.name };
+      return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule, { type: 'beginRun', ...caller }));
     },
     async reportBackupDamage({ name, body: damage }) {
       const { scheduleId } = await find(cluster, name);

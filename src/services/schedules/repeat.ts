@@ -44,14 +44,14 @@ export function repeatMs(schedule: Schedule): number {
 export async function repeatRun(
   cluster: ClusterAccess,
   schedule: Schedule,
-  type: StartCommand = 'beginRun',
+  command: StartCommand = { type: 'beginRun' },
 ): Promise<Schedule> {
   const { scheduleId, name, last } = schedule;
   if (last === null || last.failures.length === 0 || hasLapsed(schedule))
     throw new ArchipelagoError('conflict', `the schedule '${name}' has no failed run in the current period`, {
       hint: `start a new run with \`archipelago schedule run ${name}\``,
     });
-  return cluster.propose({ type, run: { scheduleId, startedAt: last.startedAt }, after: last.startedAt });
+  return cluster.propose({ ...command, run: { scheduleId, startedAt: last.startedAt }, after: last.startedAt });
 }
 
 /** Returns true if the period of the last run has ended during a pause. A repeat would give new data that old date. */

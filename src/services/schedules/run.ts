@@ -28,16 +28,16 @@ const PARALLEL_VOLUMES = 2;
 export const MAX_FAILURES = 10;
 const MAX_ERROR_CHARACTERS = 400;
 
-export type StartCommand = 'beginRun' | 'beginAutomaticRun';
+export type StartCommand = { type: 'beginRun'; startedBy?: string } | { type: 'beginAutomaticRun' };
 
 /** Records the start of a run, which the leader then performs. */
 export function beginRun(
   cluster: ClusterAccess,
   schedule: Schedule,
-  type: StartCommand = 'beginRun',
+  command: StartCommand = { type: 'beginRun' },
 ): Promise<Schedule> {
   const run = { scheduleId: schedule.scheduleId, startedAt: nextStartOf(schedule, cluster.clock.wallMs()) };
-  return cluster.propose({ type, run, after: latestStartOf(schedule) });
+  return cluster.propose({ ...command, run, after: latestStartOf(schedule) });
 }
 
 /** Returns the current settings. Throws if the run has ended, which a deposed leader may not have noticed. */

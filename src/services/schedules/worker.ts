@@ -94,7 +94,7 @@ export class ScheduleWorker implements LeaderWorker {
         const run = new ScheduledRun(cluster, schedule, control, this.options.log);
         return this.perform(run).finally(run.ended.resolve);
       });
-      jobs.add(job, { caller: null, role: schedule.target === null ? 'operator' : 'admin' });
+      jobs.add(job, { caller: schedule.startedBy ?? null, role: schedule.target === null ? 'operator' : 'admin' });
       return;
     }
     const wallMs = clock.wallMs();
@@ -104,7 +104,8 @@ export class ScheduleWorker implements LeaderWorker {
     if (delayMs > 0) this.timers.set(id, clock.setTimer(Math.min(delayMs, PLAN_MS), replan));
     else {
       const begin = nextRunMs <= wallMs ? beginRun : repeatRun;
-      this.start(schedule, () => begin(cluster, schedule, schedule.target === null ? 'beginRun' : 'beginAutomaticRun'));
+      const type = schedule.target === null ? 'beginRun' : 'beginAutomaticRun';
+      this.start(schedule, () => begin(cluster, schedule, { type }));
     }
   }
 

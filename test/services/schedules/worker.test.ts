@@ -3,6 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
 import { nextTurn } from '../../../chaos/sim/turns.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
+import { SOCKET_CLIENT } from '../../../src/api/roles.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, DOUBT_LABEL, GROUP_LABEL } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 
@@ -291,4 +292,17 @@ it('warns only of a disk without an account whose VM has a disk with one', async
   expect((await api('scheduleInfo', { name: 's' })).warnings).toBeUndefined();
   const { warnings } = await api('updateSchedule', { name: 's', body: { groupBy: 'vm' } });
   expect(warnings).toEqual([expect.stringContaining("'vm': 'data'; run")]);
+});
+
+it('names the caller of a manual run in its job, and in no later one', async () => {
+  const { cluster, api, finish, passTo } = await setUp();
+  await cluster.time.pass(1000);
+  await api('runSchedule', { name: 's' });
+  await finish();
+  await passTo(1);
+  const { jobs } = await api('listJobs');
+  expect(jobs.filter(({ kind }) => kind === 'schedule').map(({ caller }) => caller)).toEqual([
+    null,
+    SOCKET_CLIENT.name,
+  ]);
 });
