@@ -2,11 +2,11 @@
 
 import type { IndexCheckView, Output, ScrubView } from '../../../../../api/admin.ts';
 import type { Promotion } from '../../../../../api/standby.ts';
+import { describeVerified } from '../../../../../api/text/verifications.ts';
 import { formatBytes, formatCount, formatDuration, formatList, plural } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import { hasRole } from '../../session.ts';
-import { jobs } from '../../stream.ts';
 import {
   Button,
   closeDialog,
@@ -18,13 +18,14 @@ import {
   Loaded,
   Name,
   Notice,
+  Status,
   Time,
 } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { type Outcome, warningFact } from './outcome.ts';
 import { JobProgress, JobState, kindTitle, progressText } from './parts.tsx';
 import { describeSiteRestore, describeVolumeRestore } from './restore-outcomes.tsx';
-import { describeVerified } from '../../../../../api/text/verifications.ts';
+import { type Contact, useJob } from './tracking.ts';
 
 /** The download has all of them. */
 const MAX_PROBLEMS = 20;
@@ -75,11 +76,10 @@ const OUTCOMES = new Map<string, (result: never) => Outcome>([
   [
     'backup-verify',
     ({ backups, chunks, warnings }: Output<'verifyBackups'>) => ({
-      facts: [
-        ['Verified', `${describeVerified(backups)}, ${plural(chunks, 'chunk')}`],
-        ...warnings.map(warningFact),
-      ],
-      problems: backups.flatMap(({ id, part, problems }) => problems.map((problem) => `${part ? 'Part' : 'Backup'} ${id}: ${problem}`)),
+      facts: [['Verified', `${describeVerified(backups)}, ${plural(chunks, 'chunk')}`], ...warnings.map(warningFact)],
+      problems: backups.flatMap(({ id, part, problems }) =>
+        problems.map((problem) => `${part ? 'Part' : 'Backup'} ${id}: ${problem}`),
+      ),
       advice: 'Back up the volumes again, which resends the damaged chunks that they still have. Then verify again.',
     }),
   ],
@@ -150,7 +150,7 @@ export const durationText = ({ startedAt, finishedAt }: JobView) =>
 
 export function JobDetails({ job: opened }: { job: JobView }) {
   const { id } = opened;
-  const job = jobs.value?.jobs.find((each) => each.id === id) ?? opened;
+  const { job, contact } = useJob(opened);
   const hasResult = job.state === 'done' && hasRole(job.role);
   const result = useResource(
     async (signal) => (hasResult ? (await api('jobInfo', { id }, signal)).result : null),
@@ -174,11 +174,20 @@ export function JobDetails({ job: opened }: { job: JobView }) {
   return (
     <Dialog title={kindTitle(job)} actions={actions} wide>
       {job.error && <Notice tone={job.state === 'failed' ? 'danger' : 'info'}>{describeError(job.error)}</Notice>}
+      {contact !== 'current' && <Notice tone="warning">{lossText(job, contact)}</Notice>}
       <Facts
         items={[
           job.target !== null && ['Target', <Name wrap text={job.target} />],
-          ['State', <JobState job={job} />],
-          isRunning && ['Progress', <JobProgress job={job} />],
+          [
+            'State',
+            contact === 'current' ? (
+              <JobState job={job} />
+            ) : (
+              <Status tone="warning">{contact === 'lost' ? 'Lost' : 'Unknown'}</Status>
+            ),
+          ],
+          isRunning &&
+            (contact === 'current' ? ['Progress', <JobProgress job={job} />] : ['Last progress', progressText(job)]),
           job.error !== null && job.progress !== null && ['Stopped at', progressText(job)],
           ['Started by', job.caller === null ? 'the leader' : <Name wrap text={job.caller} />],
           ['Started', <Time exact value={job.startedAt} />],
@@ -191,6 +200,12 @@ export function JobDetails({ job: opened }: { job: JobView }) {
       {hasResult && <Loaded resource={result}>{showResult}</Loaded>}
     </Dialog>
   );
+}
+
+function lossText({ node }: JobView, contact: Contact): string {
+  return contact === 'lost'
+    ? `Node ${node} does not respond, or has restarted. A job ends with its node: check its effect, and start it again.`
+    : 'The page has lost its connection. If the node of this job has stopped, the job has ended with it.';
 }
 
 function Result({ job, value }: { job: JobView; value: unknown }) {
