@@ -1,5 +1,6 @@
 /** The dialogs that destroy data or cut off clients. Each loads the current state, and says what will be lost. */
 import type { ClientView, VolumeInfoView } from '../../../../../api/admin.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatBytes, formatDateTime, formatList, plural } from '../../../../web/format.ts';
 import { navigate, path } from '../../../../web/router.ts';
 import { ApiError, api } from '../../api.ts';
@@ -17,7 +18,6 @@ import {
 import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
 import { ChangedTermsNotice, refuseProtected, removalTerms } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
-import { quotePadded } from '../../../../../base/portable.ts';
 
 export const removeVolume = ({ id }: Target) => confirmRemoval(id, false);
 
@@ -79,6 +79,15 @@ export interface RevertPoint {
   id: string;
   name: string;
   createdAt: string;
+}
+
+/** Offers all snapshots of the volume, newest first, except those that backups and exports have taken. */
+export async function revertToAnySnapshot(volume: Pick<Target, 'id'>): Promise<void> {
+  const filters = { origin: await addressOf(volume), kind: 'snapshot', internal: 'exclude' } as const;
+  const query = { ...filters, sort: 'created', order: 'desc', fields: 'id,name,createdAt' } as const;
+  const snapshots = await api('listVolumes', { query });
+  if (snapshots.length === 0) throw new ApiError('not-found', 'the volume has no snapshot to revert to');
+  await revertVolume(volume, snapshots);
 }
 
 /** The dialog preselects none of several snapshots, so that a repeated Enter key destroys nothing. */

@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { FamilyView, VolumeInfoView } from '../../../../../api/admin.ts';
 import { DOUBT_LABEL, REPLACED_LABEL } from '../../../../../base/labels.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { nowMs } from '../../../../web/clock.ts';
 import { formatBytes } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
@@ -21,12 +22,11 @@ import { clientsText } from './client-counts.tsx';
 import { ConnectCard } from './connecting.tsx';
 import { CoverageCard } from './coverage.tsx';
 import { cloneSnapshot, takeSnapshot } from './creating.tsx';
-import { disconnectClients, removeVolume, revertVolume } from './destroying.tsx';
+import { disconnectClients, removeVolume, revertToAnySnapshot, revertVolume } from './destroying.tsx';
 import { editLimits } from './limits.tsx';
 import { MissingNodes } from './list.tsx';
 import { toggleProtection } from './protecting.tsx';
 import { fetchFamily, fetchInfo, isNotFound } from './target.ts';
-import { quotePadded } from '../../../../../base/portable.ts';
 
 /** Attaching and detaching cause no event. */
 const INFO_EVERY_MS = 5000;
@@ -120,7 +120,7 @@ function summaryOf(volume: VolumeInfoView): string {
 
 function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
   const isVolume = volume.kind === 'volume';
-  const snapshots = isVolume && !volume.replaced && family ? childrenOf(family) : [];
+  const hasSnapshots = isVolume && !volume.replaced && family && childrenOf(family).some(({ internal }) => !internal);
   const origin = !isVolume && volume.origin !== null ? { id: volume.originId! } : null;
   const item = (text: string, action: (volume: VolumeInfoView) => unknown, danger = false) => ({
     text,
@@ -133,7 +133,7 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
     isVolume && can('limitVolume') && item('Limit I/O', editLimits),
     can('checkVolume') && item('Check', checkVolume),
     can('protectVolume') && item(volume.protected ? 'Unprotect' : 'Protect', toggleProtection),
-    can('revertVolume') && snapshots.length > 0 && item('Revert', () => revertVolume(volume, snapshots), true),
+    can('revertVolume') && hasSnapshots === true && item('Revert', revertToAnySnapshot, true),
     can('revertVolume') && origin !== null && item('Revert its volume', () => revertVolume(origin, [volume]), true),
     // Also without known clients: those of a node that does not respond are not listed.
     can('disconnectClients') && item('Disconnect all clients', disconnectClients, true),
