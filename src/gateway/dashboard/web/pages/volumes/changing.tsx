@@ -1,8 +1,9 @@
 /** The dialogs that change or examine one volume and lose no data, except for a shrink. */
 import { signal } from '@preact/signals';
 import type { Output, VolumeView } from '../../../../../api/admin.ts';
-import { parseNewSize } from '../../../../../api/text/quantities.ts';
+import { parseNewSize, parseVolumeSize } from '../../../../../api/text/quantities.ts';
 import { DOUBT_LABEL, labelPolicy } from '../../../../../base/labels.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { exactSize, formatBytes, formatLatency, plainText, plural } from '../../../../web/format.ts';
 import { labelChanges, labelLines } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
@@ -21,26 +22,28 @@ import {
   toastWarnings,
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
-import { NodeField, SizeField } from './fields.tsx';
+import { NodeField } from './fields.tsx';
 import { addressOf, fetchInfo, type Target } from './target.ts';
-import { quotePadded } from '../../../../../base/portable.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());
 
 export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
-  const resize = async (size: number, shrink: boolean, force: boolean) => {
+  const resize = async (size: number, ifSize: number, shrink: boolean, force: boolean) => {
     const { name, clients, unresponsiveNodes } = await api('resizeVolume', {
       name: await addressOf(volume),
-      body: { size, shrink, force },
+      body: { size, ifSize, shrink, force },
     });
     const mayHaveClients = clients > 0 || unresponsiveNodes !== undefined;
     toast(`Resized ${name} to ${formatBytes(size)}.${mayHaveClients ? ' Clients see that when they reconnect.' : ''}`);
   };
   const submit = async (values: FormValues) => {
     const current = await fetchInfo(volume.id);
-    const size = parseNewSize(values['size'] ?? '', current.size);
-    if (size >= current.size) return resize(size, false, false);
+    const text = values['size']?.trim() ?? '';
+    // The growth refers to the size in the dialog, so that a retry after a lost response cannot add it twice.
+    if (text.startsWith('+')) return resize(volume.size + parseVolumeSize(text.slice(1)), volume.size, false, false);
+    const size = parseNewSize(text, current.size);
+    if (size >= current.size) return resize(size, current.size, false, false);
     const lost = formatBytes(current.size - size);
     const isAttached = current.clients > 0;
     confirmAction({
@@ -58,7 +61,7 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
       action: 'Shrink',
       danger: true,
       typed: isAttached ? current.name : undefined,
-      run: () => resize(size, true, isAttached),
+      run: () => resize(size, current.size, true, isAttached),
     });
   };
   showDialog(
@@ -66,7 +69,13 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
       <p>
         <StrongName text={volume.name} /> has {formatBytes(volume.size)}.
       </p>
-      <SizeField initial={exactSize(volume.size)} />
+      <Field
+        name="size"
+        label="Size"
+        initial={exactSize(volume.size)}
+        required
+        hint="Such as 10G or 1.5 TiB, or +1G to grow by that much. Units are powers of 1024."
+      />
     </FormDialog>,
   );
 }
