@@ -36,11 +36,11 @@ const TONES: Partial<Record<EventView['type'], Tone>> = {
 const KINDS = [
   ['', 'All kinds', () => true],
   ['problems', 'Problems', (type) => type in TONES],
-  ['volumes', 'Volumes', (type) => type.startsWith('volume.')],
+  ['volumes', 'Volumes', (type) => /^(volume|trash)\./.test(type)],
   ['cluster', 'Nodes and cluster', (type) => /^(node|cluster|health)\./.test(type)],
   ['maintenance', 'GC and scrub', (type) => /^(gc|scrub)\./.test(type)],
   ['schedules', 'Schedules and standby', (type) => /^(schedule|standby)\./.test(type)],
-  ['access', 'Users and tokens', (type) => /^(user|token|invitation)\.|secretRotated/.test(type)],
+  ['access', 'Users and tokens', (type) => /^(account|user|key|token|invitation)\.|secretRotated/.test(type)],
 ] as const satisfies readonly (readonly [string, string, (type: string) => boolean])[];
 const KIND_OPTIONS = KINDS.map(([value, text]) => [value, text] as const);
 
