@@ -105,6 +105,7 @@ const summaryView = (z: Zod) =>
   z.object({
     volumes: z.number(),
     snapshots: z.number(),
+    internalSnapshots: z.number().optional().describe('those of `snapshots` that backups and exports hold, if any'),
     provisionedBytes: z.number().describe('the sum of the sizes of all volumes, without snapshots'),
     doubtful: z.number().describe('volumes and snapshots that are not served until an admin accepts them'),
     lostWritesAt: timestamp(z).nullable().describe("when the store's disk was last found to have lost writes"),
@@ -205,7 +206,12 @@ export const clusterOperations = {
       z.strictObject({ force: queryFlag(z, 'also remove an unresponsive node that owns volumes; they are recovered') }),
     response: (z) =>
       z
-        .object({ node: z.string(), voters: z.array(z.string()), learners: z.array(z.string()), warnings: z.array(z.string()).optional().describe('only if the cluster now tolerates fewer failures') })
+        .object({
+          node: z.string(),
+          voters: z.array(z.string()),
+          learners: z.array(z.string()),
+          warnings: z.array(z.string()).optional().describe('only if the cluster now tolerates fewer failures'),
+        })
         .describe('the remaining members in the Raft configuration, as far as the change has been applied'),
   },
   transferLeader: {

@@ -85,7 +85,7 @@ function Figures({ summary, scrub }: FigureSources) {
           ),
         ],
         ['Volumes', formatCount(summary?.volumes)],
-        ['Snapshots', formatCount(summary?.snapshots)],
+        ['Snapshots', formatCount(summary && summary.snapshots - (summary.internalSnapshots ?? 0))],
         ['Clients', isPartial ? atLeast(clients) : formatCount(clients)],
         ['Last scrub', scrub === undefined ? '–' : scrub.running ? 'Running' : lastScrub],
       ]}
