@@ -40,8 +40,8 @@ import { Imports } from '../../services/volumes/imports.ts';
 import { ioLimitHandlers } from '../../services/volumes/io-limits.ts';
 import { loadHandlers } from '../../services/volumes/load.ts';
 import { lockHandlers } from '../../services/volumes/locks.ts';
-import { publishingHandlers } from '../../services/volumes/publishing.ts';
 import { checkNewName } from '../../services/volumes/new-names.ts';
+import { publishingHandlers } from '../../services/volumes/publishing.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
   readonly raft: ClusterOptions['raft'];
@@ -78,7 +78,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...indexHandlers(cluster),
     ...objectTransferHandlers(cluster, options),
     ...eventHandlers(options.events),
-    ...backupHandlers(options.backupProcesses),
+    ...backupHandlers(options.backupProcesses, cluster.registry),
     ...siteHandlers(cluster, options, options.backupProcesses),
     ...scheduleHandlers(cluster, options),
     ...standbyHandlers(cluster, options),

@@ -5,12 +5,13 @@ import { startJob } from '../../api/jobs/job.ts';
 import { jobOf, type OperationName, type RequestOf } from '../../backup/operations.ts';
 import { parseScope } from '../../backup/site/scope.ts';
 import { parseLocation } from '../../backup/target/location.ts';
+import type { Registry } from '../../registry/index.ts';
 import type { TargetReference } from './methods.ts';
 import type { BackupProcesses } from './processes.ts';
 
 type Fields<Name extends OperationName> = RequestOf<Name> & TargetFields;
 
-export function backupHandlers(backups: BackupProcesses) {
+export function backupHandlers(backups: BackupProcesses, registry: Pick<Registry, 'byName'>) {
   const run = <Name extends OperationName>(name: Name, fields: Fields<Name>, { signal }: RequestContext) =>
     backups.run(name, { ...fields, target: targetOf(fields) } as never, { signal });
   const start = <Name extends OperationName>(name: Name, fields: Fields<Name>) => {
@@ -27,7 +28,12 @@ export function backupHandlers(backups: BackupProcesses) {
     },
     listBackupRuns: ({ query }, context) => run('listRuns', query, context),
     listBackedUpObjects: ({ query }, context) => run('listObjects', query, context),
-    createBackup: ({ body }) => start('create', body),
+    createBackup({ body }) {
+      const job = start('create', body);
+      // The request may name the volume by its id.
+      job.target = registry.byName(body.volume)?.name ?? body.volume;
+      return job;
+    },
     createSiteBackup: ({ body }) => start('createSite', body),
     verifyBackups: ({ body }) => start('verify', body),
     removeBackups: ({ body }) => start('remove', body),

@@ -1,13 +1,14 @@
 /** The actions on backups. Each starts a job, and shows its progress and result. */
 import type { BackupList, BackupView } from '../../../../../api/backups/views.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatDateTime, plainText } from '../../../../web/format.ts';
 import { setQuery } from '../../../../web/router.ts';
 import { startJob } from '../../api.ts';
+import { rememberTarget } from '../../recent-targets.ts';
 import { Button, confirmAction, Field, FormDialog, type FormValues, Name, Notice, showDialog } from '../../ui.ts';
 import type { JobView } from '../../views.ts';
 import { JobDetails } from '../jobs/details.tsx';
 import { TargetField } from '../volumes/fields.tsx';
-import { quotePadded } from '../../../../../base/portable.ts';
 
 /** A target, and a key file on the node if the node lacks its key. */
 export interface Source {
@@ -24,6 +25,7 @@ export function showCreate(source: Source): void {
   const submit = async ({ volume = '', target = '' }: FormValues) => {
     const keyFile = target.trim() === source.target ? source.keyFile : undefined;
     const job = await startJob('createBackup', { body: { volume, target: target.trim(), keyFile } });
+    rememberTarget(target.trim());
     setQuery({ target: target.trim(), keyFile: keyFile ?? null });
     showJob(job);
   };

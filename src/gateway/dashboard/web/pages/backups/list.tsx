@@ -5,10 +5,10 @@ import { formatBytes, plural } from '../../../../web/format.ts';
 import { query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
 import { health } from '../../live-health.ts';
+import { recentTargets } from '../../recent-targets.ts';
 import {
   Badge,
   Button,
-  Notice,
   Card,
   type Column,
   Empty,
@@ -16,6 +16,7 @@ import {
   Loaded,
   Menu,
   Name,
+  Notice,
   Page,
   Search,
   Segments,
@@ -41,7 +42,10 @@ const VIEWS = [
 
 export function BackupsPage() {
   const standby = useStandby().data;
-  const targets = [...new Set([...(useSchedules().data ?? []), standby].flatMap((each) => each?.target ?? []))];
+  const schedules = useSchedules().data;
+  const configured = [...(schedules ?? []), standby].flatMap((each) => each?.target ?? []);
+  // Until the schedules have loaded, the page must not open a target that it would then replace.
+  const targets = [...new Set([...configured, ...(schedules ? recentTargets() : [])])];
   const target = query.value.get('target') ?? targets[0] ?? '';
   const source = { target, keyFile: query.value.get('keyFile') ?? undefined };
   const key = JSON.stringify(source);
@@ -184,8 +188,8 @@ function damageNotice(backups: BackupList['backups']) {
   if (count === 0) return null;
   return (
     <Notice tone="danger">
-      The last verification has found {plural(count, 'damaged backup')}. A new backup of the same data repairs them. Verify
-      again afterwards.
+      The last verification has found {plural(count, 'damaged backup')}. A new backup of the same data repairs the
+      damage. Verify again afterwards.
     </Notice>
   );
 }
