@@ -13,11 +13,20 @@ const failure = signal<unknown>(null);
 /** A one-time link is being redeemed. A stored session may belong to an earlier run of the server. */
 export const isRedeeming = signal(false);
 
+/** The node's own error describes the header of an API request. */
+const refusedToken = () =>
+  new ApiError(
+    'forbidden',
+    'this token is wrong, has expired or was revoked',
+    'copy it again, or ask an admin for a new one',
+  );
+
 async function attempt(credential: Parameters<typeof signIn>[0]): Promise<void> {
   failure.value = null;
   isSigningIn.value = true;
   await signIn(credential).catch((error: unknown) => {
-    failure.value = error;
+    const isRefused = 'token' in credential && error instanceof ApiError && error.status === 401;
+    failure.value = isRefused ? refusedToken() : error;
   });
   isSigningIn.value = false;
 }
