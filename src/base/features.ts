@@ -12,6 +12,10 @@ export const FEATURES = {
   recordedLengths: 8,
   /** An admin port beyond loopback serves only readers, unless it has TLS or `http.insecure`. */
   clearTextReaders: 8,
+  /** Of two concurrent requests that create the same account, the registry refuses the second. */
+  firstUsers: 8,
+  /** The job of a schedule's manual run names its caller. */
+  runCallers: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -40,6 +40,7 @@ import { Imports } from '../../services/volumes/imports.ts';
 import { ioLimitHandlers } from '../../services/volumes/io-limits.ts';
 import { loadHandlers } from '../../services/volumes/load.ts';
 import { lockHandlers } from '../../services/volumes/locks.ts';
+import { checkNewName } from '../../services/volumes/new-names.ts';
 import { publishingHandlers } from '../../services/volumes/publishing.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
@@ -65,7 +66,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...ioLimitHandlers(cluster),
     diffVolume: diffHandler(cluster, options.request),
     snapshotDamage: async ({ name }) => snapshotDamage(cluster.registry, options.request, await cluster.find(name)),
-    beginImport: ({ body }) => imports.begin(body),
+    beginImport: ({ body }) => checkNewName(cluster, body).then(() => imports.begin(body)),
     finishImport: ({ name }) => imports.finish(name),
     beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
     ...backupSessionHandlers(cluster, options.config),
@@ -77,7 +78,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...indexHandlers(cluster),
     ...objectTransferHandlers(cluster, options),
     ...eventHandlers(options.events),
-    ...backupHandlers(options.backupProcesses),
+    ...backupHandlers(options.backupProcesses, cluster.registry),
     ...siteHandlers(cluster, options, options.backupProcesses),
     ...scheduleHandlers(cluster, options),
     ...standbyHandlers(cluster, options),

@@ -3,7 +3,7 @@
  * from the records and are not stored.
  */
 
-import type { PageRef, VolumeId } from '../../base/index.ts';
+import { isPadded, type PageRef, type VolumeId } from '../../base/index.ts';
 import { IdGroups } from '../id-groups.ts';
 import { isHidden } from '../names.ts';
 import { RecordOrder } from '../record-order.ts';
@@ -38,6 +38,8 @@ export class VolumeIndexes {
   private readonly expiredOwners = new IdGroups<string>();
   private readonly writerNodes = new IdGroups<string>();
   private readonly reservedNames = new IdGroups<string>();
+  private readonly paddedNames = new IdGroups<string>();
+  private readonly paddedLabels = new IdGroups<string>();
   private readonly hiddenRoots = new IdGroups<string>();
   private readonly traits = new IdGroups<Trait>();
   private readonly labels = new Map<string, IdGroups<string>>();
@@ -72,6 +74,11 @@ export class VolumeIndexes {
     return this.reservedNames;
   }
 
+  /** The records whose name has white space at its ends, by the name without it. No command reads this index. */
+  get byTrimmedName(): IdLookup<string> {
+    return this.paddedNames;
+  }
+
   get byTrait(): IdLookup<Trait> {
     return this.traits;
   }
@@ -79,6 +86,15 @@ export class VolumeIndexes {
   /** The records with a label, by its value. Leaves out hidden records. */
   byLabel(key: string): IdLookup<string> {
     return this.labels.get(key) ?? NO_VALUES;
+  }
+
+  /** Like `byLabel`, but ignores white space at the ends of the values. No command reads this index. */
+  byTrimmedLabel(key: string): Omit<IdLookup<string>, 'keys'> {
+    const [exact, padded] = [this.byLabel(key), this.paddedLabels];
+    return {
+      count: (value) => exact.count(value.trim()) + padded.count(`${key}=${value.trim()}`),
+      ids: (value) => [...exact.ids(value.trim()), ...padded.ids(`${key}=${value.trim()}`)].sort((a, b) => a - b),
+    };
   }
 
   hiddenSnapshotsAt(root: PageRef): VolumeId[] {
@@ -112,6 +128,7 @@ export class VolumeIndexes {
         this.hiddenRoots.set(keyOfPage(record.root), id, isMember);
       return;
     }
+    this.enterPadded(record, isMember);
     if (owner === null && !record.clean) this.traits.set('unclean', id, isMember);
     if (record.lostWrites !== undefined) this.traits.set('lostWrites', id, isMember);
     if (isBackupSnapshot(record)) this.traits.set('backup', id, isMember);
@@ -123,6 +140,12 @@ export class VolumeIndexes {
     for (const expired of record.expiredOwners ?? []) this.expiredOwners.set(expired, id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);
+  }
+
+  private enterPadded({ id, name, labels }: VolumeRecord, isMember: boolean): void {
+    if (isPadded(name)) this.paddedNames.set(name.trim(), id, isMember);
+    for (const [key, value] of Object.entries(labels))
+      if (isPadded(value)) this.paddedLabels.set(`${key}=${value.trim()}`, id, isMember);
   }
 
   private enterLabel(key: string, value: string, id: VolumeId, isMember: boolean): void {

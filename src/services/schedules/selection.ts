@@ -1,6 +1,6 @@
 /** The volumes that a schedule covers, and their groups. */
 import { MAX_GROUP_VOLUMES } from '../../api/volumes/group-snapshots.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, abbreviate, temporaryKindOf } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, abbreviate, matchesSelector, temporaryKindOf } from '../../base/index.ts';
 import type { Registry, Schedule, VolumeRecord } from '../../registry/index.ts';
 import { isListed } from '../volumes/filters.ts';
 
@@ -17,15 +17,16 @@ export function covers({ labels, all }: Selection, volume: VolumeRecord): boolea
     const kind = temporaryKindOf(volume);
     return kind !== 'format' && kind !== 'replay';
   }
-  for (const key in labels) if (volume.labels[key] !== labels[key]) return false;
-  return true;
+  return matchesSelector(volume.labels, labels);
 }
 
 export function volumesOf(registry: Registry, selection: Selection): VolumeRecord[] {
   const { indexes } = registry;
-  const count = ([key, value]: [string, string]) => indexes.byLabel(key).count(value);
+  const count = ([key, value]: [string, string]) => indexes.byTrimmedLabel(key).count(value);
   const [rarest] = Object.entries(selection.labels).sort((a, b) => count(a) - count(b));
-  const candidates = rarest ? registry.byIds(indexes.byLabel(rarest[0]).ids(rarest[1])) : registry.sortedRecords('');
+  const candidates = rarest
+    ? registry.byIds(indexes.byTrimmedLabel(rarest[0]).ids(rarest[1]))
+    : registry.sortedRecords('');
   return candidates.filter((volume) => covers(selection, volume));
 }
 

@@ -37,6 +37,7 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
     examples: ['cluster remove n4', 'cluster remove n2 --force'],
     async run({ args, options, api }) {
       const view = await api('removeNode', { node: args[0]!, query: { force: options.force } });
+      warn(view.warnings);
       return { json: view, text: removalText(view) };
     },
   });

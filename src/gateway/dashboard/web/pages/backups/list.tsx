@@ -5,7 +5,9 @@ import { formatBytes, plural } from '../../../../web/format.ts';
 import { query, setQuery } from '../../../../web/router.ts';
 import { api } from '../../api.ts';
 import { health } from '../../live-health.ts';
+import { recentTargets } from '../../recent-targets.ts';
 import {
+  Badge,
   Button,
   Card,
   type Column,
@@ -14,6 +16,7 @@ import {
   Loaded,
   Menu,
   Name,
+  Notice,
   Page,
   Search,
   Segments,
@@ -39,7 +42,10 @@ const VIEWS = [
 
 export function BackupsPage() {
   const standby = useStandby().data;
-  const targets = [...new Set([...(useSchedules().data ?? []), standby].flatMap((each) => each?.target ?? []))];
+  const schedules = useSchedules().data;
+  const configured = [...(schedules ?? []), standby].flatMap((each) => each?.target ?? []);
+  // Until the schedules have loaded, the page must not open a target that it would then replace.
+  const targets = [...new Set([...configured, ...(schedules ? recentTargets() : [])])];
   const target = query.value.get('target') ?? targets[0] ?? '';
   const source = { target, keyFile: query.value.get('keyFile') ?? undefined };
   const key = JSON.stringify(source);
@@ -160,6 +166,7 @@ function Backups({ source }: { source: Source }) {
             Verify all
           </Button>
         </div>
+        {damageNotice(backups)}
         {unreadable.slice(0, MAX_ROWS).map((entry) => unreadableNotice(source, entry))}
         <Table
           label="Backups"
@@ -176,12 +183,24 @@ function Backups({ source }: { source: Source }) {
   return <Loaded resource={list}>{content}</Loaded>;
 }
 
-function volumeCell({ volume, snapshotName, group }: BackupView) {
+function damageNotice(backups: BackupList['backups']) {
+  const count = backups.filter(({ damaged }) => damaged).length;
+  if (count === 0) return null;
+  return (
+    <Notice tone="danger">
+      The last verification has found {plural(count, 'damaged backup')}. A new backup of the same data repairs the
+      damage. Verify again afterwards.
+    </Notice>
+  );
+}
+
+function volumeCell({ volume, snapshotName, group, damaged, sourceDamage }: BackupList['backups'][number]) {
   const origin = [snapshotName, group && `in a group of ${plural(group.members, 'volume')}`].filter(Boolean).join(', ');
   return (
     <>
       <div>
-        <Name text={volume} />
+        <Name text={volume} /> {damaged && <Badge tone="danger">Damaged</Badge>}{' '}
+        {sourceDamage !== undefined && <Badge tone="warning">Taken of damaged data</Badge>}
       </div>
       {origin !== '' && (
         <div class="muted small">

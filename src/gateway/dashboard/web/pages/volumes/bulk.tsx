@@ -2,6 +2,7 @@
 import { type Signal, signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatCount, formatList, plainText, plural, sentence } from '../../../../web/format.ts';
 import { parseLabels } from '../../../../web/texts.ts';
 import { api } from '../../api.ts';
@@ -27,7 +28,7 @@ import {
 import { migrate } from './changing.tsx';
 import { timeSuffix } from './creating.tsx';
 import { NodeField } from './fields.tsx';
-import { removalEffect } from './protecting.tsx';
+import { ChangedTermsNotice, removalTerms } from './protecting.tsx';
 import { addressOf, type Target } from './target.ts';
 
 /** A browser has six connections to a host, and the event stream and the page need theirs. */
@@ -178,7 +179,7 @@ function targetList(targets: readonly Target[]) {
     <ul class="targets" tabindex={0} aria-label="Selection">
       {targets.map(({ name }) => (
         <li>
-          <bdi>{plainText(name)}</bdi>
+          <bdi>{plainText(quotePadded(name))}</bdi>
         </li>
       ))}
     </ul>
@@ -260,20 +261,23 @@ export function migrateAll(targets: readonly Target[]): void {
   }));
 }
 
-export async function removeAll(targets: readonly Target[]): Promise<void> {
+export const removeAll = (targets: readonly Target[]) => confirmRemoval(targets, false);
+
+async function confirmRemoval(targets: readonly Target[], isRepeated: boolean): Promise<void> {
   const what = describeTargets(targets);
-  const effect = await removalEffect(what, 'their');
+  const terms = await removalTerms(what, 'their');
   const apply = async (target: Target) => {
-    await api('removeVolume', { name: await addressOf(target) });
+    await api('removeVolume', { name: await addressOf(target), query: terms.query });
     return 'removed it';
   };
   confirmAction({
     title: `Remove ${what}?`,
     body: (
       <>
+        {isRepeated && <ChangedTermsNotice />}
         <p>
-          {effect} Those that are protected or have clients are not removed. Snapshots and clones that are not selected
-          keep their data.
+          {terms.effect} Those that are protected or have clients are not removed. Snapshots and clones that are not
+          selected keep their data.
         </p>
         {targetList(targets)}
       </>
@@ -281,6 +285,9 @@ export async function removeAll(targets: readonly Target[]): Promise<void> {
     action: 'Remove',
     danger: true,
     typed: `remove ${formatCount(targets.length)}`,
-    run: () => void runBulk(targets, { title: `Remove ${what}`, apply }),
+    async run() {
+      if (await terms.stillHold()) void runBulk(targets, { title: `Remove ${what}`, apply });
+      else await confirmRemoval(targets, true);
+    },
   });
 }

@@ -1,5 +1,6 @@
 /** The dialogs that destroy data or cut off clients. Each loads the current state, and says what will be lost. */
 import type { ClientView, VolumeInfoView } from '../../../../../api/admin.ts';
+import { quotePadded } from '../../../../../base/portable.ts';
 import { formatBytes, formatDateTime, formatList, plural } from '../../../../web/format.ts';
 import { navigate, path } from '../../../../web/router.ts';
 import { ApiError, api } from '../../api.ts';
@@ -15,10 +16,12 @@ import {
   toastWarnings,
 } from '../../ui.ts';
 import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
-import { refuseProtected, removalEffect } from './protecting.tsx';
+import { ChangedTermsNotice, refuseProtected, removalTerms } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 
-export async function removeVolume({ id }: Target): Promise<void> {
+export const removeVolume = ({ id }: Target) => confirmRemoval(id, false);
+
+async function confirmRemoval(id: string, isRepeated: boolean): Promise<void> {
   const [volume, { clones, members }] = await Promise.all([fetchInfo(id), fetchFamily(id, 1)]);
   const { kind, clients, attached } = volume;
   // The removal would fail, and only after it has disconnected the clients.
@@ -32,18 +35,19 @@ export async function removeVolume({ id }: Target): Promise<void> {
   }
   const hasChildren = members.some((member) => member.id === id && member.children > 0);
   const addresses = attached.length > 0 ? ` at ${formatList(attached.map(clientName))}` : '';
-  const effect = await removalEffect(
+  const terms = await removalTerms(
     <>
       <StrongName text={volume.name} /> ({formatBytes(volume.size)})
     </>,
     'its',
   );
   const remove = async () => {
+    if (!(await terms.stillHold())) return confirmRemoval(id, true);
     const name = await addressOf(volume);
     // A volume that had no clients when the user confirmed is never disconnected: the node refuses its removal.
     if (clients > 0) await api('disconnectClients', { name });
-    const removed = await api('removeVolume', { name });
-    toast(`Removed ${kind} ${volume.name}.`);
+    const removed = await api('removeVolume', { name, query: terms.query });
+    toast(`Removed ${kind} ${quotePadded(volume.name)}.`);
     toastWarnings(removed?.warnings);
     if (path.peek() === `/volumes/${id}`) navigate('/volumes');
   };
@@ -51,7 +55,8 @@ export async function removeVolume({ id }: Target): Promise<void> {
     title: `Remove the ${kind}?`,
     body: (
       <>
-        <p>{effect}</p>
+        {isRepeated && <ChangedTermsNotice />}
+        <p>{terms.effect}</p>
         {clients > 0 && (
           <p>
             It is in use: {clientsText(volume)}
@@ -65,7 +70,7 @@ export async function removeVolume({ id }: Target): Promise<void> {
     ),
     action: clients > 0 ? 'Disconnect and remove' : 'Remove',
     danger: true,
-    typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name : undefined,
+    typed: clients > 0 || volume.unresponsiveNodes || clones > 0 ? volume.name.trim() || 'remove' : undefined,
     run: remove,
   });
 }
@@ -74,6 +79,15 @@ export interface RevertPoint {
   id: string;
   name: string;
   createdAt: string;
+}
+
+/** Offers all snapshots of the volume, newest first, except those that backups and exports have taken. */
+export async function revertToAnySnapshot(volume: Pick<Target, 'id'>): Promise<void> {
+  const filters = { origin: await addressOf(volume), kind: 'snapshot', internal: 'exclude' } as const;
+  const query = { ...filters, sort: 'created', order: 'desc', fields: 'id,name,createdAt' } as const;
+  const snapshots = await api('listVolumes', { query });
+  if (snapshots.length === 0) throw new ApiError('not-found', 'the volume has no snapshot to revert to');
+  await revertVolume(volume, snapshots);
 }
 
 /** The dialog preselects none of several snapshots, so that a repeated Enter key destroys nothing. */
@@ -89,7 +103,7 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
   };
   const options: FieldOption[] = snapshots.map(({ id, name, createdAt }) => [
     id,
-    `${name} (${formatDateTime(createdAt)})`,
+    `${quotePadded(name)} (${formatDateTime(createdAt)})`,
   ]);
   showDialog(
     <FormDialog title="Revert the volume?" action="Revert" danger onSubmit={submit}>
