@@ -15,6 +15,7 @@ export const EVENT_TYPES = [
   'volume.resized',
   'volume.labelled',
   'volume.limited',
+  'volume.writersChanged',
   'volume.reverted',
   'volume.replaced',
   'volume.accepted',

@@ -16,6 +16,8 @@ export const FEATURES = {
   firstUsers: 8,
   /** The job of a schedule's manual run names its caller. */
   runCallers: 8,
+  /** A volume has one writer, unless `volume writers` allows many. */
+  oneWriter: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

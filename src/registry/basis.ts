@@ -39,6 +39,7 @@ const RULES = {
   markReplaced: CONTENT,
   label: SETTINGS,
   limit: SETTINGS,
+  setWriters: SETTINGS,
   grantAccess: SETTINGS,
   revokeAccess: SETTINGS,
   open: SETTINGS,

@@ -48,6 +48,7 @@ import { labelledCloneCommands } from './volumes/labelled-clones.ts';
 import { replacedCommands } from './volumes/replaced.ts';
 import { trashCommands } from './volumes/trash.ts';
 import { volumeCommands } from './volumes/volumes.ts';
+import { writerCommands } from './volumes/writers.ts';
 
 export const COMMANDS = {
   ...volumeCommands,
@@ -67,6 +68,7 @@ export const COMMANDS = {
   ...exportSnapshotCommands,
   ...restoreCommands,
   ...ioLimitCommands,
+  ...writerCommands,
   ...accessCommands,
   ...recoveryCommands,
   ...adoptionCommands,

@@ -264,6 +264,10 @@ export const volumeRecord = z.strictObject({
   lineage: lineage.optional(),
   /** No account has had this record or its sources; see `tenant-data.ts`. Void while the record has an account. */
   neverHadAccount: z.literal(true).optional(),
+  /** Set while several clients may write, as for a cluster file system. */
+  manyWriters: z.literal(true).optional(),
+  /** The number of reverts from level 8. Each voids the tickets of all clients. */
+  resets: counter.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

@@ -185,6 +185,7 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('reviveNode'), node: text, livenessEpoch: counter.map(life) }),
   shape({ type: fc.constant('releaseUnclean'), ...held }),
   shape({ type: fc.constant('limit'), id: volume, iops: counter, bandwidth: counter, burstSeconds: counter }),
+  shape({ type: fc.constant('setWriters'), id: volume, manyWriters: fc.boolean() }),
   shape({ type: fc.constant('noteLog'), ...held, end: shape({ segment: counter, length: counter }) }),
   shape({ type: fc.constant('closeEarlierGenerations'), ...held, naming: counter.map(generation) }),
   shape({
@@ -609,6 +610,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     }
     case 'limit':
       return { type, id: volume, iops: intent.size - 1, bandwidth: flag ? sizeBytes : null, burstSeconds: null };
+    case 'setWriters':
+      return { type, id: volume, manyWriters: flag };
     case 'finishRemovals':
       return {
         type,

@@ -15,7 +15,15 @@ import type { AdoptionPath } from './table.ts';
 import { linkChanges, missedSuspensions, profileChanges, removedLinks, suspensionChanges } from './users.ts';
 
 /** In the order in which a report lists them. */
-const SUBJECTS = ['users or keys', 'tokens', 'NBD grants', 'secrets', 'labels', 'I/O limits'] as const;
+const SUBJECTS = [
+  'users or keys',
+  'tokens',
+  'NBD grants',
+  'secrets',
+  'labels',
+  'I/O limits',
+  'writer settings',
+] as const;
 const USER_CHANGES = {
   addUser: 'added',
   changeKey: 'key',
@@ -120,6 +128,17 @@ export const SETTING_MERGES = {
     report: reportVolume,
     lacks: (backup, current) =>
       current.sortedRecords().some((record) => !record.protected && backup.byId(record.id)?.protected),
+  }),
+
+  'volume.record.manyWriters': rule<'setWriters'>({
+    commands: (states) =>
+      withNewerSetting(states, 'manyWriters').map(({ id, manyWriters = false }) => ({
+        type: 'setWriters',
+        id,
+        manyWriters,
+      })),
+    report: reportVolume,
+    subject: 'writer settings',
   }),
 
   'volume.record.replaced': rule<'markReplaced'>({

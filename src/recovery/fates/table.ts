@@ -58,6 +58,7 @@ export const FATES = {
       labels: ['keep', 'merge', 'restore'],
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
+      manyWriters: ['keep', 'merge', 'omit'],
       // In a new cluster, no stored definition has the id of the restored volume.
       replaced: ['keep', 'merge', 'omit', same('successor', 'replacedAt', 'backup')],
       // The grants of a volume that the registry lacked could not be revoked since the recovery.
@@ -70,6 +71,7 @@ export const FATES = {
 
       root: ['keep', 'update', 'omit', pageRef],
       reverted: ['keep', 'update', 'omit', same('snapshotId', 'epoch', 'logId')],
+      resets: ['keep', 'update', 'omit'],
       logEnd: ['keep', 'update', 'omit', same('segment', 'length')],
       lostWrites: ['keep', 'copy', 'omit', same('epoch', 'noticedAt', 'told')],
       gcScope: ['keep', 'ignore', 'omit', gcScope],

@@ -14,6 +14,7 @@ import { checkVolumeLabels } from '../volumes/labels.ts';
 import { cancelExpiries, intoTrash } from '../volumes/trash.ts';
 import { trashProblem } from '../volumes/trash-records.ts';
 import { checkFree } from '../volumes/volumes.ts';
+import { countReset } from '../volumes/writers.ts';
 import { INCARNATION_RANGE } from './recovery.ts';
 
 export const adoptionCommands = {
@@ -109,9 +110,10 @@ function updateFromBackup(state: State, known: StoredVolume, volume: VolumeRecor
   const isUnused = record.epoch === firstNumber(state);
   if (reverted !== undefined && reverted.logId !== record.reverted?.logId && isUnused) {
     const { logEnd: _, ...kept } = record;
+    const resets = countReset(state.level, record, volume.resets);
     return state.putVolume({
       ...known,
-      record: { ...kept, sizeBytes, root, reverted, ...(logEnd && { logEnd }) },
+      record: { ...kept, sizeBytes, root, reverted, ...(logEnd && { logEnd }), ...resets },
     });
   }
   // A volume that was just shrunk cannot grow until the blocks past its end are dropped.

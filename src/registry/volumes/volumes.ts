@@ -51,6 +51,7 @@ import { renamingWriters, reservedNameError } from '../reserved-names.ts';
 import type { State } from '../state.ts';
 import { changedLabels, checkVolumeLabels } from './labels.ts';
 import { inheritedMark, markOfNewVolume, withLabels } from './tenant-data.ts';
+import { countReset } from './writers.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
 const MAX_ANCESTOR_IDS = 7;
@@ -273,6 +274,7 @@ export const volumeCommands = {
         zeroFromBytes: null,
         disconnected: { count: (disconnected?.count ?? 0) + 1, client: null },
         reverted: { snapshotId, epoch: next, logId: state.takeVolumeId() },
+        ...countReset(state.level, record),
       };
       retireMap(state, record);
       return state.putVolume({ record: reverted, acquired: null });

@@ -191,6 +191,11 @@ export const VOLUME_EVENTS = {
     const message = `The I/O limits of ${name} were ${limits ? `set to ${formatLimits(limits)}` : 'removed'}`;
     return { type: 'volume.limited', message, details: { limits: limits ?? null } };
   }),
+  setWriters: onVolume(({ volume: { name, manyWriters }, previous }) => {
+    if (manyWriters === previous.manyWriters) return null;
+    const message = `Volume ${name} now allows ${manyWriters ? 'many writers' : 'one writer'}`;
+    return { type: 'volume.writersChanged', message, details: { writers: manyWriters ? 'many' : 'one' } };
+  }),
   snapshotGroup: ({ value }, { registry }) => describeGroupSnapshot(value, registry),
   revert: onVolume<'revert'>(({ volume, command, registry }) => {
     const snapshot = registry.byId(command.snapshotId)!;

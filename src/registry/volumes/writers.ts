@@ -1,0 +1,28 @@
+/** The registry's part of the one-writer rule: the setting that exempts a volume, and the count of its reverts. */
+import { z } from 'zod';
+import { FEATURES, supports } from '../../base/index.ts';
+import { command } from '../command.ts';
+import { refusal, volumeOf } from '../lookup.ts';
+import { quote } from '../names.ts';
+import { type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
+
+export const writerCommands = {
+  setWriters: command(
+    { id: volumeId, manyWriters: z.boolean() },
+    volumeRecord,
+    (state, { id, manyWriters }) => {
+      const volume = volumeOf(state, id);
+      const { manyWriters: before = false, ...record } = volume.record;
+      if (record.kind !== 'volume')
+        throw refusal('read-only', `${quote(record.name)} is not a volume`, 'only volumes have writers');
+      if (manyWriters === before) return volume.record;
+      return state.putVolume({ ...volume, record: manyWriters ? { ...record, manyWriters } : record });
+    },
+    FEATURES.oneWriter,
+  ),
+};
+
+/** Returns the change that a revert makes to `resets`. `atLeast` is the count in a newer registry backup. */
+export function countReset(level: number, { resets = 0 }: VolumeRecord, atLeast = 0): Pick<VolumeRecord, 'resets'> {
+  return supports(level, 'oneWriter') ? { resets: Math.max(resets + 1, atLeast) } : {};
+}
