@@ -15,7 +15,7 @@ export {
   viewOf,
   writeCounter,
 } from './bytes.ts';
-export { isAddressOf, tcpAddress } from './client-address.ts';
+export { hostOf, isAddressOf, tcpAddress } from './client-address.ts';
 export { type Clock, DAY_MS, type Timer } from './clock.ts';
 export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';
 export {

@@ -36,6 +36,10 @@ export class Peers {
     this.apply();
   }
 
+  hasLease(name: string): boolean {
+    return this.nodes.get(name)?.alive === true;
+  }
+
   record(name: string): NodeRecord {
     const node = this.nodes.get(name);
     if (!node)

@@ -19,6 +19,17 @@ export function openPeerPids(log: Log): (fd: number) => number | null {
   }
 }
 
+/** Returns the start time of a process in clock ticks since the boot, or null if the process is hidden or gone. */
+export function processStart(pid: number): string | null {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+    // The second field is the program's name, which may contain anything.
+    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null;
+  } catch {
+    return null;
+  }
+}
+
 /** QEMU reconnects by itself. The new connection of any other program counts as deliberate. */
 export function mayBeQemu(pid: number): boolean {
   try {

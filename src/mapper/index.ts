@@ -28,6 +28,7 @@ export { samePage } from './core/page.ts';
 export type { BlockRun } from './core/types.ts';
 export { entryChange, type MapChange } from './core/types.ts';
 export { PageWalk } from './core/walk.ts';
+export type { Term, WriterRecord } from './core/writer.ts';
 export { ClosedLogs } from './gc/closed-logs.ts';
 export { GcCycle, type GcProgress } from './gc/collector.ts';
 export { isEmptyLog, mayHaveGaps } from './log-damage.ts';

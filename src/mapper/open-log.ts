@@ -11,13 +11,8 @@ import type { CheckpointPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
 import { applyGenerations, isLive, isUnclean, type LiveState, NO_GENERATIONS, regionsOf } from './core/live.ts';
 import { INDEX_LIMIT } from './core/page.ts';
-import {
-  changesGenerations,
-  changesRegions,
-  type GenerationChange,
-  type LoggedChange,
-  type Regions,
-} from './core/types.ts';
+import { changesGenerations, type GenerationChange, type LoggedChange, type Regions } from './core/types.ts';
+import type { WriterRecord } from './core/writer.ts';
 import { DurableEnd } from './durable-end.ts';
 import { decodeLog } from './log-damage.ts';
 import { OpenJournal } from './open-journal.ts';
@@ -201,6 +196,11 @@ export abstract class OpenLog<Change extends ContentChange> {
     return regionsOf(this.live);
   }
 
+  /** The last writer that was appended to the journal, whether or not that is durable. */
+  get writer(): WriterRecord | null {
+    return this.live.writer ?? null;
+  }
+
   /** Records that all block objects of unclean generations that the map references are fenced. */
   recordFenced(): Promise<void> {
     return this.recordChange({ kind: 'fenced' });
@@ -259,7 +259,7 @@ export abstract class OpenLog<Change extends ContentChange> {
    */
   private applyNow(change: Change | GenerationChange): boolean {
     if (!changesGenerations(change)) return this.content.applyNow(change);
-    if (change.kind === 'fenced' || changesRegions(change)) this.live = applyGenerations(this.live, change);
+    if (change.kind !== 'naming' && change.kind !== 'takeover') this.live = applyGenerations(this.live, change);
     return true;
   }
 

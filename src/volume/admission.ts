@@ -2,10 +2,10 @@
  * Routes the I/O of local clients to the volume's owner, or holds it in a queue while no node serves the volume. I/O
  * that a previous owner did not acknowledge returns here and is sent to the next owner.
  */
-import { ArchipelagoError, type Clock } from '../base/index.ts';
+import { ArchipelagoError, assert, type Clock } from '../base/index.ts';
 import type { IoLimits, VolumeRecord } from '../registry/index.ts';
 import type { Ownership } from './context.ts';
-import { abandonedError, changes, IO_FLUSH, type VolumeIo } from './device.ts';
+import { abandonedError, changes, IO_FLUSH, type Sender, type VolumeIo } from './device.ts';
 import type { RemoteVolume } from './forwarding/remote-volume.ts';
 import type { SentSequences } from './forwarding/sequences.ts';
 import { HeldIo } from './held-io.ts';
@@ -67,6 +67,11 @@ export class Admission {
     // A flush covers only acknowledged writes, so it need not wait behind throttled ones.
     if (this.throttle === null || io.kind === IO_FLUSH || this.isRefused(io)) this.pass(io);
     else this.throttle.submit(io);
+  }
+
+  /** Accepts an I/O that the limits do not apply to, or that they have already let through. */
+  submitDelayed(io: VolumeIo): void {
+    this.passDelayed(io);
   }
 
   get isThrottled(): boolean {
@@ -134,8 +139,17 @@ export class Admission {
         return;
       }
     }
-    if (this.target !== null) this.target.submit(io);
-    else this.hold(io);
+    const { target } = this;
+    const { sender } = io;
+    if (target === null) this.hold(io);
+    else if (sender !== null && target instanceof ServedVolume && !this.isAdmittedHere(io, sender)) sender.claimFor(io);
+    else target.submit(io);
+  }
+
+  private isAdmittedHere(io: VolumeIo, sender: Sender): boolean {
+    const { ownership } = this.volume;
+    assert(ownership !== null, 'a volume served here is owned');
+    return ownership.gate.admits(io.kind, sender.idFor(io));
   }
 
   /** Routes I/O to `target`, starting with the held I/O. */

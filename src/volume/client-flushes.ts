@@ -31,6 +31,7 @@ export class ClientFlushes {
   submit(io: VolumeIo): void {
     const flush = this.idle.pop() ?? new ClientFlush(this);
     flush.io = io;
+    flush.sender = io.sender;
     this.volume.admission.submit(flush);
   }
 

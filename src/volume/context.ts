@@ -14,6 +14,8 @@ import type { BlockBudget } from './serving/block-budget.ts';
 import type { FencePacer } from './serving/fence-pacer.ts';
 import type { KnownDamage } from './serving/known-damage.ts';
 import type { MergeRateLimiter } from './serving/merge.ts';
+import type { KnownClients } from './writers/client.ts';
+import type { WriterGate } from './writers/gate.ts';
 
 /** The interface through which volumes change the registry. */
 export interface RegistryPort {
@@ -32,6 +34,8 @@ export interface FinalHandOverState {
   readonly completed: readonly CompletedChanges[];
   /** An administrator has placed the volume on this node. */
   readonly placed: boolean;
+  /** See `WriterGate.isOpen`. */
+  readonly isGateOpen: boolean;
 }
 
 /** All state that the previous owner has sent to this process. Valid for one handover only. */
@@ -50,6 +54,7 @@ export interface Ownership {
   readonly completed: DedupWindows;
   /** Used only while the volume has I/O limits. */
   readonly budget: IoBudget;
+  readonly gate: WriterGate;
 }
 
 export interface VolumeContext {
@@ -74,6 +79,10 @@ export interface VolumeContext {
   readonly log: Log;
   /** Returns the bulk link to another node's data process, or null for an unknown node. */
   readonly linkTo: (node: string) => Link | null;
+  /** Returns false if the registry has ended a node's lease. */
+  readonly hasLease?: (node: string) => boolean;
+  /** Absent where no client is identified. */
+  readonly clients?: KnownClients;
   /** The rate limiter for merging partial blocks; null disables merging. */
   readonly mergeRateLimiter: MergeRateLimiter | null;
   /** Whether the damage record has the block object as damaged, or as healed with samples of its damage. */

@@ -7,6 +7,7 @@ import { ArchipelagoError, EMPTY, type Epoch, type PageRef, type VolumeId } from
 import { SCAN_BYTES } from '../blocker/index.ts';
 import type { VolumeCounters } from './load/counters.ts';
 import type { IoMeter } from './meter.ts';
+import type { ClientConnection, Standing } from './writers/client.ts';
 
 /** Kinds of I/O; plain numbers, because they are compared on every request. */
 export const IO_READ = 0;
@@ -21,6 +22,13 @@ export type IoKind = typeof IO_READ | typeof IO_WRITE | typeof IO_FLUSH | typeof
 /** Returns true if an I/O of this kind changes the volume. */
 export function changes(kind: IoKind): boolean {
   return kind === IO_WRITE || kind === IO_ZERO;
+}
+
+/** The client of an I/O, as the volume's owner needs it (`writers/rule.ts`). */
+export interface Sender {
+  idFor(io: VolumeIo): number;
+  /** Takes back a change that the owner admits only after a claim. */
+  claimFor(io: VolumeIo): void;
 }
 
 /**
@@ -49,6 +57,8 @@ export abstract class VolumeIo {
 
   /** For the device: the size of the adjacent requests that this one continues. */
   precedingBytes = 0;
+  /** For the device: null for the node's own I/O. */
+  sender: Sender | null = null;
   /** For the device: the next I/O in a queue. */
   next: VolumeIo | null = null;
   /** For the device: this is one block's part of a larger I/O. */
@@ -125,6 +135,8 @@ export interface DeviceDescription {
   readonly readOnly: boolean;
   /** The alignment of the offset and the length of every change. */
   readonly minBlockBytes: number;
+  /** True if two connections can both write only if they are known to belong to one client. */
+  readonly hasOneWriter?: boolean;
 }
 
 /** The state of an attached client that must outlive the process that serves it. */
@@ -161,6 +173,10 @@ export interface Device extends DeviceDescription {
    * a snapshot has it.
    */
   beginRescue?(): void;
+  /** Subjects the I/O of a volume's client to `writers/rule.ts`. It takes effect at once, and never rejects. */
+  identify?(connection: ClientConnection): Promise<void>;
+  /** Resolves to null for a client that may still become the writer, and if the owner does not respond. */
+  standing?(): Promise<Standing | null>;
   /** Detaches the client. All its I/O must have completed. */
   close(): Promise<void>;
 }

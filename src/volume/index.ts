@@ -43,3 +43,11 @@ export { coordinateGroup } from './snapshots/group-coordinator.ts';
 export type { GroupRequest } from './snapshots/group-members.ts';
 export { readSnapshot } from './snapshots/reader.ts';
 export { type OwnedVolume, type VolumeStats, Volumes } from './volumes.ts';
+export {
+  Client,
+  type ClientConnection,
+  type ClientCounts,
+  type KnownClients,
+  type Standing,
+} from './writers/client.ts';
+export { MARKS, UNKNOWN_POSITION, VOID_TICKET } from './writers/rule.ts';

@@ -26,6 +26,8 @@ import { SealedOwnerships } from './serving/sealed-ownerships.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { type ServingState, stateOf } from './state.ts';
 import { MAX_RETRY_MS, ReconciliationLoop } from './steps.ts';
+import { WriterGate, type WriterRequest, type WriterState } from './writers/gate.ts';
+import { allowsManyWriters } from './writers/rule.ts';
 
 /**
  * How long a command waits for a volume that lacks the free space to open. Meanwhile other takeovers return their share
@@ -43,7 +45,9 @@ export class Volume {
   clients = 0;
   /** Set while this process serves the volume as its owner. */
   ownership: Ownership | null = null;
-  readonly writers = new WritingClients();
+  /** Counts the changes between one writer and many. */
+  sharings = 0;
+  readonly writers: WritingClients = new WritingClients(() => this.hasWriterElsewhere);
   readonly followWriter: FollowWriter;
   readonly admission: Admission;
   readonly shrink: ShrinkFinisher;
@@ -100,6 +104,30 @@ export class Volume {
     this.writers.began(attachedEpoch, this.record.owner?.node !== node);
     if (this.admission.target instanceof RemoteVolume) this.requestOwnership(this.admission.target);
     return true;
+  }
+
+  get allowsManyWriters(): boolean {
+    return allowsManyWriters(this.record, this.context.level?.() ?? 0);
+  }
+
+  private get hasWriterElsewhere(): boolean {
+    const writer = this.servedVolume?.map.writer ?? null;
+    return writer !== null && writer.node !== this.context.node && !this.allowsManyWriters;
+  }
+
+  /** Sends a request of a local client to the owner's gate. */
+  askGate(request: WriterRequest, timeoutMs = this.context.ioTimeoutMs): Promise<WriterState> {
+    return this.askOwner(timeoutMs, (owner) =>
+      owner instanceof RemoteVolume ? owner.askGate(request) : this.serveGate(request, this.context.node),
+    );
+  }
+
+  /** Serves a request of a client of `node`. Call only while this process serves the volume. */
+  async serveGate(request: WriterRequest, node: string): Promise<WriterState> {
+    assert(this.ownership !== null, 'only the owner has a gate');
+    const refusal = request.action === 'claim' ? this.changeRefusal(node) : null;
+    if (refusal !== null) throw refusal;
+    return this.ownership.gate.serve(request, node);
   }
 
   private requestOwnership(owner: RemoteVolume): void {
@@ -160,7 +188,9 @@ export class Volume {
   // ---- events ----
 
   update(record: VolumeRecord, missed = false): void {
+    const allowedMany = this.allowsManyWriters;
     this.record = record;
+    if (allowedMany !== this.allowsManyWriters) this.sharings++;
     this.restricted = isRestricted(record);
     if (this.restricted) this.servedVolume?.refuseWaiting();
     if (record.revoked) this.servedVolume?.owned?.lease.revoke?.();
@@ -429,7 +459,8 @@ export class Volume {
     const sinceMs = context.clock.nowMs();
     // A volume that was closed starts with a full burst. After a handover or takeover, that may just have been spent.
     const budget = new IoBudget(clean && handedOver === null ? Number.NEGATIVE_INFINITY : sinceMs);
-    this.ownership = { epoch, sinceMs, placed: handedOver?.placed ?? false, completed, budget };
+    const gate = new WriterGate(served, this, handedOver?.isGateOpen ?? false);
+    this.ownership = { epoch, sinceMs, placed: handedOver?.placed ?? false, completed, budget, gate };
     this.forgetHandOver(epoch);
     return served;
   }
@@ -589,27 +620,30 @@ export class Volume {
     return true;
   }
 
-  /** Requests the extents from the volume's owner, and retries if the volume moves meanwhile. */
-  async extents(
-    offsetBytes: number,
-    lengthBytes: number,
-    maxExtents: number,
-    base?: PageRef | null,
-  ): Promise<Extent[]> {
-    const deadlineMs = this.context.clock.nowMs() + this.context.ioTimeoutMs;
+  extents(offsetBytes: number, lengthBytes: number, maxExtents: number, base?: PageRef | null): Promise<Extent[]> {
+    return this.askOwner(this.context.ioTimeoutMs, async (owner) => {
+      if (offsetBytes < this.record.sizeBytes) return owner.extents(offsetBytes, lengthBytes, maxExtents, base);
+      throw new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk');
+    });
+  }
+
+  /** Sends a request to the volume's owner, and repeats it if the volume moves meanwhile. */
+  private async askOwner<Result>(
+    timeoutMs: number,
+    ask: (owner: ServedVolume | RemoteVolume) => Promise<Result>,
+  ): Promise<Result> {
+    const deadlineMs = this.context.clock.nowMs() + timeoutMs;
     for (;;) {
       const { target } = this.admission;
       if (target !== null) {
         try {
-          return await target.extents(offsetBytes, lengthBytes, maxExtents, base);
+          return await ask(target);
         } catch (error) {
-          const { code } = ArchipelagoError.from(error, 'finding extents');
+          const { code } = ArchipelagoError.from(error, 'asking the owner');
           if (code !== 'stale-epoch' && code !== 'unavailable' && code !== 'timeout') throw error;
         }
       }
       if (this.removed) throw goneError(this.record);
-      if (offsetBytes >= this.record.sizeBytes)
-        throw new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk');
       if (this.permanentError || this.context.clock.nowMs() >= deadlineMs) throw this.whyNotServed;
       // A move or the end of a pause raises the signal, but a link that lost the response may not, so also poll.
       if (this.admission.target === target || this.admission.target === null)

@@ -48,13 +48,16 @@ import { ServedVolume } from './serving/served-volume.ts';
 import { GroupMembers } from './snapshots/group-members.ts';
 import { snapshotVolume } from './snapshots/snapshot.ts';
 import { Volume } from './volume.ts';
+import type { ClientConnection, ClientCounts, Standing } from './writers/client.ts';
+import { ClientRequests } from './writers/client-requests.ts';
+import { allowsManyWriters } from './writers/rule.ts';
 
 /** How long an attach waits for the volume to become usable. */
 const ATTACH_TIMEOUT_MS = 30_000;
 const HEADERS_PER_ITERATION = 16;
 
 /** Volume statistics for the admin API that the registry does not have. */
-export interface VolumeStats {
+export interface VolumeStats extends ClientCounts {
   readonly id: VolumeId;
   readonly clients: number;
   /** Null if the map is not open here; -1 if the count cannot be determined. */
@@ -101,7 +104,10 @@ export class Volumes implements DeviceDirectory {
     this.gcCheckpoints = new GcCheckpoints(context);
     this.loads = new VolumeLoads(context.clock);
     this.groups = new GroupMembers(context, (id, work) => this.withOpenVolume(id, work));
-    this.sessions = new SessionServer({ volumeById: (id) => this.volumeById(id) }, context.log);
+    this.sessions = new SessionServer(
+      { volumeById: (id) => this.volumeById(id), clients: context.clients },
+      context.log,
+    );
   }
 
   // ---- registry updates ----
@@ -164,6 +170,11 @@ export class Volumes implements DeviceDirectory {
   /** Returns the records of all volumes, snapshots and tables that this process has received. */
   allRecords(): VolumeRecord[] {
     return [...this.records.values()];
+  }
+
+  /** Also finds a volume in the trash. */
+  recordById(id: VolumeId): VolumeRecord | null {
+    return this.records.get(id) ?? null;
   }
 
   /** Ends a link's sessions whenever the link goes down. */
@@ -242,11 +253,13 @@ export class Volumes implements DeviceDirectory {
   }
 
   describe(name: string): DeviceDescription {
-    const { sizeBytes, kind, replaced } = this.usable(name);
+    const record = this.usable(name);
+    const { sizeBytes, kind, replaced } = record;
     return {
       sizeBytes,
       readOnly: kind === 'snapshot' || replaced !== undefined,
       minBlockBytes: minBlockOf(this.context),
+      hasOneWriter: !allowsManyWriters(record, this.context.level?.() ?? 0),
     };
   }
 
@@ -502,6 +515,7 @@ export class Volumes implements DeviceDirectory {
           blocks: served?.pages.blocks ?? null,
           ...(unfencedBlocks > 0 && { unfencedBlocks }),
           ...(served && forwardedClients && { forwardedClients }),
+          ...this.context.clients?.count(id),
         });
       }
       const snapshot = this.snapshots.get(id);
@@ -577,6 +591,9 @@ class VolumeDevice implements Device {
   private readonly meter: IoMeter | null;
   private readonly loads: VolumeLoads;
   private readonly counters: VolumeCounters;
+  private readonly context: VolumeContext;
+  /** Null until the client is identified. */
+  private requests: ClientRequests | null = null;
   private writes = false;
   private closed = false;
 
@@ -584,6 +601,7 @@ class VolumeDevice implements Device {
     this.readOnly = volume.record.replaced !== undefined;
     this.minBlockBytes = minBlockOf(context);
     this.volume = volume;
+    this.context = context;
     this.meter = context.meter ?? null;
     this.loads = loads;
     this.counters = loads.attach(volume.record.id);
@@ -611,18 +629,43 @@ class VolumeDevice implements Device {
     return this.volume.admission.isThrottled;
   }
 
+  get hasOneWriter(): boolean {
+    return !this.volume.allowsManyWriters;
+  }
+
+  identify(connection: ClientConnection): Promise<void> {
+    const device = { pass: (io: VolumeIo) => this.pass(io), wrote: () => this.wrote() };
+    this.requests = new ClientRequests(this.context, this.volume, connection, device);
+    return this.requests.start();
+  }
+
+  async standing(): Promise<Standing | null> {
+    return this.requests?.standing() ?? null;
+  }
+
   submit(io: VolumeIo): void {
     this.meter?.began(io, this.counters);
     if (!withinBounds(io, this.volume.record.sizeBytes)) return;
     if (changes(io.kind)) {
       if (!isAligned(io, this.minBlockBytes)) return;
-      this.writes ||= this.volume.clientWrites(this.attachedEpoch);
+      if (this.requests === null) this.wrote();
     }
+    if (this.requests === null) this.pass(io);
+    else this.requests.submit(io);
+  }
+
+  private wrote(): void {
+    this.writes ||= this.volume.clientWrites(this.attachedEpoch);
+  }
+
+  private pass(io: VolumeIo): void {
     if (io.kind === IO_FLUSH) this.flushes.submit(io);
     else this.volume.admission.submit(io);
   }
 
   extents(offset: number, length: number, maxExtents = MAX_EXTENTS, base?: PageRef | null): Promise<Extent[]> {
+    const error = this.requests?.resetError;
+    if (error) return Promise.reject(error);
     return metered(this.volume.extents(offset, length, maxExtents, base), base, this.meter, this.volumeId);
   }
 

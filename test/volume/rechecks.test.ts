@@ -29,7 +29,12 @@ async function diedOverAHandover(): Promise<void> {
   const message = { volume: record.id, epoch: (record.epoch + 1) as Epoch, attempt: 1, idCount: 0 };
   await cluster.until(preparations.prepare(message, [], record));
   expect(
-    volumeAt('b').receiveHandOver(message, [], { nextPageSequence: 0, completed: [], placed: false }),
+    volumeAt('b').receiveHandOver(message, [], {
+      nextPageSequence: 0,
+      completed: [],
+      placed: false,
+      isGateOpen: false,
+    }),
   ).not.toBeNull();
 }
 

@@ -95,7 +95,7 @@ function fuzzOwner(mutator: Mutator): Promise<void> {
       return request(
         wire.HAND_OVER,
         wire.handOverCodec,
-        { ...attempt, nextPageSequence: 1, answered, placed: false },
+        { ...attempt, nextPageSequence: 1, answered, placed: false, isGateOpen: false },
         names,
       );
     },

@@ -7,6 +7,7 @@ import {
   type AccessMode,
   type CatalogEntry,
   ChangedBlocks,
+  type ClientConnection,
   type Device,
   type DeviceDescription,
   type DeviceDirectory,
@@ -14,6 +15,7 @@ import {
 } from '../../volume/index.ts';
 import {
   clusterIn,
+  deviceTokenIn,
   expectsReplaced,
   isGuestExport,
   isHostDevice,
@@ -26,6 +28,8 @@ import { readOnlyDevice } from './read-only-device.ts';
 /** How a connection has ended. A client that has not closed it may reconnect. */
 export interface Departure {
   readonly isVoluntary: boolean;
+  /** It has sent NBD_CMD_DISC, which a killed process does not. */
+  readonly hasSentDisconnect?: boolean;
   readonly hasWritten: boolean;
 }
 
@@ -37,7 +41,26 @@ export interface Peer {
   readonly pid: number | null;
 }
 
-export const TCP_PEER: Peer = { isLocal: false, pid: null };
+export interface NewConnection {
+  /** See `isAddressOf` for the address. */
+  readonly peer: Peer & { readonly address: string };
+  readonly certificate: string | null;
+  readonly exportName: string;
+  readonly isReadOnly: boolean;
+  /** The previous data process has handed the connection over. */
+  readonly isResumed: boolean;
+}
+
+export interface LoggedConnection extends ClientConnection {
+  depart(departure: Departure): void;
+}
+
+/** Identifies the clients of volumes. */
+export interface ClientLog {
+  connect(id: VolumeId, connection: NewConnection): LoggedConnection;
+}
+
+const UNKNOWN_PEER: NewConnection['peer'] = { isLocal: false, pid: null, address: '' };
 
 /** Records the clients that may write, and that would reconnect by a name. */
 export interface WriterLog {
@@ -56,6 +79,7 @@ export interface ExportRegistry {
   readonly current: <Found>(lookUp: (isCurrent: boolean) => Found) => Promise<Found>;
   readonly clusterId?: string;
   readonly writers?: WriterLog;
+  readonly clients?: ClientLog;
   /** Returns the blocks of a snapshot that were healed after it was taken, in ascending order. */
   readonly healedBlocks?: (id: VolumeId, root: PageRef | null) => Promise<readonly { readonly block: number }[]>;
 }
@@ -70,10 +94,16 @@ export class ClientExports {
   readonly client: string | null;
   private readonly directory: DeviceDirectory;
   private readonly registry: ExportRegistry;
-  private readonly peer: Peer;
+  readonly peer: NewConnection['peer'];
+  private connection: LoggedConnection | undefined;
   private recordDeparture: ((departure: Departure) => void) | undefined;
 
-  constructor(directory: DeviceDirectory, registry = EMPTY_REGISTRY, client: string | null = null, peer = TCP_PEER) {
+  constructor(
+    directory: DeviceDirectory,
+    registry = EMPTY_REGISTRY,
+    client: string | null = null,
+    peer = UNKNOWN_PEER,
+  ) {
     this.peer = peer;
     this.directory = directory;
     this.registry = registry;
@@ -100,7 +130,33 @@ export class ClientExports {
     return entry !== null && this.accessTo(entry.id) !== 'write' ? { ...description, readOnly: true } : description;
   }
 
+  /** Returns true if all connections that the client opens may write. */
+  allowsManyConnections(exportName: string, { readOnly, hasOneWriter }: DeviceDescription): boolean {
+    return readOnly || !hasOneWriter || this.peer.pid !== null || deviceTokenIn(exportName) !== null;
+  }
+
   async attach(exportName: string): Promise<Device> {
+    const device = await this.attachDevice(exportName);
+    const identified = this.identify(exportName, device, false);
+    if (identified !== undefined) await identified;
+    return device;
+  }
+
+  /** Takes over a client of the previous data process. */
+  resume(exportName: string, device: Device): void {
+    this.addWriter(exportName, device);
+    void this.identify(exportName, device, true);
+  }
+
+  private identify(exportName: string, device: Device, isResumed: boolean): Promise<void> | undefined {
+    const { clients } = this.registry;
+    if (clients === undefined || device.identify === undefined) return undefined;
+    const details = { peer: this.peer, certificate: this.client, exportName, isReadOnly: device.readOnly, isResumed };
+    this.connection = clients.connect(device.volumeId, details);
+    return device.identify(this.connection);
+  }
+
+  private async attachDevice(exportName: string): Promise<Device> {
     this.checkCluster(exportName);
     const name = volumeOf(exportName);
     if (isGuestExport(exportName)) await this.checkGuestExport(name);
@@ -126,7 +182,7 @@ export class ClientExports {
   }
 
   /** Records the client and returns true, unless it can only read, or has attached by id. */
-  addWriter(exportName: string, { volumeId, readOnly }: Device): boolean {
+  private addWriter(exportName: string, { volumeId, readOnly }: Device): boolean {
     const name = volumeOf(exportName);
     if (readOnly || volumeIdIn(name) === volumeId) return false;
     this.recordDeparture = this.registry.writers?.add(volumeId, name, this.peer);
@@ -136,6 +192,8 @@ export class ClientExports {
   depart(departure: Departure): void {
     this.recordDeparture?.(departure);
     this.recordDeparture = undefined;
+    this.connection?.depart(departure);
+    this.connection = undefined;
   }
 
   idOf(name: string): VolumeId | null {

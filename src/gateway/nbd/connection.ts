@@ -36,6 +36,8 @@ export interface AttachedClient {
    */
   readonly opening: number | null;
   readonly isHostDevice: boolean;
+  /** Null if the client's process is unknown. */
+  readonly pid: number | null;
   /** The name that the client has requested, or `id:42`. */
   readonly attachedAs: string;
   /** Null during the handshake. */
@@ -143,6 +145,10 @@ export class Connection implements LateReader, AttachedClient {
     return this.options.address;
   }
 
+  get pid(): number | null {
+    return this.options.exports.peer.pid;
+  }
+
   get opening(): number | null {
     return openingIn(this.handshake?.attaching ?? this.exportName);
   }
@@ -207,7 +213,7 @@ export class Connection implements LateReader, AttachedClient {
     this.earlier = Buffer.from(client.unanswered, 'base64');
     this.intake.skipBytes = client.skipBytes;
     this.use(adoptHandle(handle, this));
-    this.options.exports.addWriter(client.exportName, device);
+    this.options.exports.resume(client.exportName, device);
     this.begin({ bitmapBases: [], ...client, device });
     this.sizeBytes = client.sizeBytes ?? device.sizeBytes;
     this.checkSize();
@@ -527,7 +533,7 @@ export class Connection implements LateReader, AttachedClient {
       return;
     }
     const { hasSentDisconnect, hasWritten } = transmission;
-    this.options.exports.depart({ isVoluntary: this.hasLeft || hasSentDisconnect, hasWritten });
+    this.options.exports.depart({ isVoluntary: this.hasLeft || hasSentDisconnect, hasSentDisconnect, hasWritten });
     transmission.device
       .close()
       .then(

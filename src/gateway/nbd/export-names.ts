@@ -8,7 +8,8 @@
  *   handshake, so the node closes the connection when the volume has grown. The last part is optional.
  * - `device/VOLUME/OPENING/CLUSTER` is for a host device (`volume map`), which reconnects whenever its connection ends.
  *   OPENING may be empty, and the last two parts are optional. A further part `replaced` is for a read-only device
- *   that was mapped after its volume was replaced.
+ *   that was mapped after its volume was replaced, and may be empty too. A last part is a token that identifies the
+ *   device for its whole life, and starts with `mount-` if the device was made for a mount.
  * - `rescue/id:N` is for a backup or a rescue export of a snapshot. It also serves the blocks on the damage record.
  *
  * An export with an OPENING is served only while the node has had the volume open since that opening: after a later
@@ -43,6 +44,15 @@ export function isHostDevice(exportName: string): boolean {
 /** Returns true if the client has chosen a replaced volume knowingly, although it uses the id. */
 export function expectsReplaced(exportName: string): boolean {
   return isHostDevice(exportName) && exportName.split('/')[4] === 'replaced';
+}
+
+/** Returns the token that identifies a host device, or null. */
+export function deviceTokenIn(exportName: string): string | null {
+  return (isHostDevice(exportName) && exportName.split('/')[5]) || null;
+}
+
+export function isMountToken(token: string): boolean {
+  return token.startsWith('mount-');
 }
 
 export function isGuestExport(exportName: string): boolean {

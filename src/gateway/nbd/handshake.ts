@@ -201,7 +201,7 @@ export class Handshake {
     }
     const reply = new DataView(new ArrayBuffer(10 + (this.padded ? EXPORT_NAME_PADDING_BYTES : 0)));
     nbd.setUint64(reply, 0, device.sizeBytes);
-    reply.setUint16(8, this.transmissionFlags(device));
+    reply.setUint16(8, this.transmissionFlags(name, device));
     this.send(new Uint8Array(reply.buffer));
     this.begin(device, name);
   }
@@ -237,7 +237,7 @@ export class Handshake {
     const info = new DataView(new ArrayBuffer(12));
     info.setUint16(0, nbd.INFO_EXPORT);
     nbd.setUint64(info, 2, description.sizeBytes);
-    info.setUint16(10, this.transmissionFlags(description));
+    info.setUint16(10, this.transmissionFlags(request.name, description));
     this.reply(option, nbd.REP_INFO, new Uint8Array(info.buffer));
     if (request.infos.includes(nbd.INFO_NAME)) {
       this.reply(option, nbd.REP_INFO, concatBytes([new Uint8Array([0, nbd.INFO_NAME]), Buffer.from(request.name)]));
@@ -258,8 +258,9 @@ export class Handshake {
     this.result = { device, exportName, structuredReplies, ...selection };
   }
 
-  private transmissionFlags(device: DeviceDescription): number {
-    let flags = nbd.TRANSMIT_HAS_FLAGS | nbd.TRANSMIT_SEND_FLUSH | nbd.TRANSMIT_SEND_FUA | nbd.TRANSMIT_CAN_MULTI_CONN;
+  private transmissionFlags(exportName: string, device: DeviceDescription): number {
+    let flags = nbd.TRANSMIT_HAS_FLAGS | nbd.TRANSMIT_SEND_FLUSH | nbd.TRANSMIT_SEND_FUA;
+    if (this.exports.allowsManyConnections(exportName, device)) flags |= nbd.TRANSMIT_CAN_MULTI_CONN;
     if (device.readOnly) flags |= nbd.TRANSMIT_READ_ONLY;
     else flags |= nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES | nbd.TRANSMIT_SEND_FAST_ZERO;
     if (this.structuredReplies) flags |= nbd.TRANSMIT_SEND_DF;

@@ -24,6 +24,7 @@ export function readOnlyDevice(device: Device): Device {
       else io.done(new ArchipelagoError('read-only', 'the client has read-only access'));
     },
     extents: (...query) => device.extents(...query),
+    ...(device.identify && { identify: device.identify.bind(device) }),
     close: () => device.close(),
   };
 }

@@ -16,7 +16,7 @@ import { bindUnixSocket, type SocketAccess } from '../../sockets/unix-socket.ts'
 import type { DeviceDirectory } from '../../volume/index.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { NbdBufferPool } from './buffers.ts';
-import { ClientExports, type ExportRegistry, TCP_PEER } from './client-exports.ts';
+import { ClientExports, type ExportRegistry } from './client-exports.ts';
 import { type AttachedClient, Connection, type DeviceWait, type MovingClient, type TakeClient } from './connection.ts';
 import { isRescueExport } from './export-names.ts';
 import { TlsGate } from './tls-gate.ts';
@@ -253,7 +253,7 @@ export class NbdServer {
     certificate: string | null = null,
   ): Connection {
     const { directory, registry, log, clock, peerPid } = this.options;
-    const peer = isLocal ? { isLocal, pid: peerPid?.(handle?.fd ?? -1) ?? null } : TCP_PEER;
+    const peer = { address, isLocal, pid: (isLocal && peerPid?.(handle?.fd ?? -1)) || null };
     const connection = new Connection({
       address,
       exports: new ClientExports(directory, registry, certificate, peer),

@@ -23,6 +23,8 @@
  *         4  number of unfenced ranges
  *            hot, then unfenced ranges, ascending: first block (8), block after the last (8)
  *
+ * Version 3 is for a log with a writer. It is like version 2, with the record of `writer.ts` before the checksum.
+ *
  * In every version, the magic, version and length are at these offsets, and the checksum is last.
  */
 import {
@@ -37,10 +39,13 @@ import {
   writeCounter,
 } from '../../base/index.ts';
 import { type BlockRanges, MAX_RANGES } from './block-ranges.ts';
+import { regionsOf } from './live.ts';
 import { INDEX_LIMIT } from './page.ts';
-import type { Regions, VolumeHeader } from './types.ts';
+import type { VolumeHeader } from './types.ts';
+import { readWriter, writerBytes, writeWriter } from './writer.ts';
 
-const HEADER_VERSION = 2;
+const HEADER_VERSION = 3;
+const VERSION_WITHOUT_WRITER = 2;
 const VERSION_WITHOUT_REGIONS = 1;
 const MAGIC = 0x41725668;
 const LISTS_AT = 96;
@@ -57,17 +62,19 @@ export interface StoredHeader {
 }
 
 export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeader): Uint8Array {
-  const { root, regions, liveGenerations: live, uncleanGenerations: unclean } = header;
+  const { root, writer, liveGenerations: live, uncleanGenerations: unclean } = header;
+  const regions = writer ? regionsOf(header) : header.regions;
   assert(live.includes(header.namingGeneration), 'the naming generation is live');
   assert(isAscending(live) && isAscending(unclean), 'generations are listed in ascending order');
   assert(header.segment <= MAX_SEGMENT, 'the segment number can be incremented');
   assert(!regions || (areValidRanges(regions.hot) && areValidRanges(regions.unfenced)), 'regions are in order');
   const bounds = regions ? [...regions.hot, ...regions.unfenced] : [];
-  const length = LISTS_AT + (live.length + unclean.length + bounds.length + (regions ? 1 : 0)) * 8 + CHECKSUM_BYTES;
+  const listBytes = (live.length + unclean.length + bounds.length + (regions ? 1 : 0)) * 8;
+  const length = LISTS_AT + listBytes + (writer ? writerBytes(writer) : 0) + CHECKSUM_BYTES;
   const bytes = new Uint8Array(length);
   const view = viewOf(bytes);
   view.setUint32(0, MAGIC);
-  view.setUint16(4, regions ? HEADER_VERSION : VERSION_WITHOUT_REGIONS);
+  view.setUint16(4, writer ? HEADER_VERSION : regions ? VERSION_WITHOUT_WRITER : VERSION_WITHOUT_REGIONS);
   view.setUint16(6, root === null ? 0 : FLAG_ROOT);
   view.setUint32(8, length);
   writeCounter(view, 16, volume);
@@ -99,6 +106,7 @@ export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeade
     writeCounter(view, at, bound);
     at += 8;
   }
+  if (writer) at = writeWriter(view, at, writer);
   assert(at === length - CHECKSUM_BYTES, 'a header fills its bytes');
   view.setUint32(at, crc32(bytes.subarray(0, at)));
   return bytes;
@@ -166,23 +174,33 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
       liveGenerations,
       uncleanGenerations,
       nextPageSequence: counter(80),
-      ...(hasRegions && { regions: decodeRegions(view, regionsAt, volume) }),
+      ...(hasRegions && decodeRest(view, regionsAt, version === HEADER_VERSION, volume)),
     },
   };
 }
 
-function decodeRegions(view: DataView, at: number, volume: VolumeId): Regions {
+/** Decodes the fields after the generations. */
+function decodeRest(
+  view: DataView,
+  at: number,
+  hasWriter: boolean,
+  volume: VolumeId,
+): Pick<VolumeHeader, 'regions' | 'writer'> {
   const hotCount = view.getUint32(at);
   const unfencedCount = view.getUint32(at + 4);
   const endBytes = at + 8 + (hotCount + unfencedCount) * 16;
-  if (Math.max(hotCount, unfencedCount) > MAX_RANGES || view.byteLength !== endBytes + CHECKSUM_BYTES)
+  const checksumAt = view.byteLength - CHECKSUM_BYTES;
+  const writer = hasWriter ? readWriter(view, endBytes, checksumAt) : undefined;
+  if (writer === null) throw damaged(volume, 'has an invalid record of a writer');
+  if (Math.max(hotCount, unfencedCount) > MAX_RANGES || checksumAt !== endBytes + (writer ? writerBytes(writer) : 0))
     throw damaged(volume, 'has region lists that do not match its length');
   const list = (from: number, count: number): BlockRanges => {
     const bounds = Array.from({ length: 2 * count }, (_, place) => Number(view.getBigUint64(from + place * 8)));
     if (!areValidRanges(bounds)) throw damaged(volume, 'has regions out of order');
     return bounds;
   };
-  return { hot: list(at + 8, hotCount), unfenced: list(at + 8 + hotCount * 16, unfencedCount) };
+  const regions = { hot: list(at + 8, hotCount), unfenced: list(at + 8 + hotCount * 16, unfencedCount) };
+  return { regions, ...(writer && { writer }) };
 }
 
 function areValidRanges(bounds: BlockRanges): boolean {

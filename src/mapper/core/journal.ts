@@ -62,6 +62,7 @@
  *     12  cold: like 11
  *     13  fenced below: index (8)
  *     14  partial: index (8), the entry in extent form
+ *     15  writer: the record of `writer.ts`
  *
  * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
  * is last.
@@ -80,6 +81,7 @@ import { type BlockEntry, hasBitmapForm } from './entry.ts';
 import { BITMAP_FORM_BYTES, baseIndexOf, extentFormBytes, writeBitmapForm, writeExtentForm } from './entry-codec.ts';
 import { INDEX_LIMIT } from './page.ts';
 import type { LoggedChange } from './types.ts';
+import { WRITER_FIXED_BYTES, writerBytes, writeWriter } from './writer.ts';
 
 export const JOURNAL_VERSION = 1;
 export const SEGMENT_MAGIC = 0x41724a73;
@@ -103,6 +105,7 @@ export const RECORD_HOT = 11;
 export const RECORD_COLD = 12;
 export const RECORD_FENCED_BELOW = 13;
 export const RECORD_EXTENTS = 14;
+export const RECORD_WRITER = 15;
 /** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
 export const RECORD_BYTES: readonly (number | undefined)[] = [
   undefined,
@@ -120,6 +123,7 @@ export const RECORD_BYTES: readonly (number | undefined)[] = [
   17,
   9,
   9,
+  1 + WRITER_FIXED_BYTES,
 ];
 const RECORD_BYTES_MAX = 41;
 
@@ -321,6 +325,11 @@ export class FrameWriter {
         break;
       case 'fencedBelow':
         this.addNumbers(RECORD_FENCED_BELOW, change.index, -1);
+        break;
+      case 'writer':
+        this.reserve(1 + writerBytes(change.writer));
+        this.view.setUint8(at, RECORD_WRITER);
+        this.at = writeWriter(this.view, at + 1, change.writer);
         break;
       case 'keys':
         this.addBytes(change.bytes);

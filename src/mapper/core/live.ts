@@ -6,10 +6,10 @@ import { assert, type Generation, unreachable } from '../../base/index.ts';
 import { ALL_BLOCKS, NO_BLOCKS, unite, withoutRange, withRange } from './block-ranges.ts';
 import type { GenerationChange, MapChange, RegionChange, Regions, VolumeHeader } from './types.ts';
 
-/** The header fields that describe generations. */
+/** The header fields that describe generations and the writer. */
 export type LiveState = Pick<
   VolumeHeader,
-  'namingGeneration' | 'liveGenerations' | 'uncleanGenerations' | 'nextPageSequence' | 'regions'
+  'namingGeneration' | 'liveGenerations' | 'uncleanGenerations' | 'nextPageSequence' | 'regions' | 'writer'
 >;
 
 /**
@@ -39,6 +39,8 @@ export function applyGenerations<State extends LiveState>(state: State, change: 
       return applyTakeover(state, change.generation);
     case 'fenced':
       return asFenced(state);
+    case 'writer':
+      return { ...state, writer: change.writer };
     case 'hot':
     case 'cold':
     case 'fencedBelow':

@@ -36,11 +36,13 @@ import {
   RECORD_PLAIN,
   RECORD_TAKEOVER,
   RECORD_TRUNCATE,
+  RECORD_WRITER,
   SEGMENT_FIXED_BYTES,
   SEGMENT_MAGIC,
 } from './journal.ts';
 import { INDEX_LIMIT } from './page.ts';
 import type { LoggedChange, MapChange } from './types.ts';
+import { readWriter, writerBytes } from './writer.ts';
 
 const TWO_TO_32 = 0x1_0000_0000;
 
@@ -177,7 +179,8 @@ export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: Log
         ? { kind: 'keys', bytes: bytesAt(view, at + fixed, at + length) }
         : decodeRecord(segment, kind, at, end);
     changes.push(change);
-    at += length + (kind === RECORD_EXTENTS && 'entry' in change ? extentFormBytes(change.entry) : 0);
+    if (change.kind === 'writer') at += 1 + writerBytes(change.writer);
+    else at += length + (kind === RECORD_EXTENTS && 'entry' in change ? extentFormBytes(change.entry) : 0);
   }
   if (at !== end) throw damaged(segment, at, 'has extra bytes after the last record of a frame');
 }
@@ -221,6 +224,11 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number, frameEnd
       return { kind: 'truncate', index: number(at + 1, -1, INDEX_LIMIT) };
     case RECORD_TAKEOVER:
       return { kind: 'takeover', generation: generation(at + 1) };
+    case RECORD_WRITER: {
+      const writer = readWriter(view, at + 1, frameEnd);
+      if (writer === null) throw damaged(segment, at, 'has an invalid record of a writer');
+      return { kind: 'writer', writer };
+    }
     case RECORD_FENCED:
       return { kind: 'fenced' };
     case RECORD_HOT:

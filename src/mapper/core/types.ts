@@ -2,6 +2,7 @@
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
 import type { BlockRanges } from './block-ranges.ts';
 import { type BlockEntry, plainEntry } from './entry.ts';
+import type { WriterRecord } from './writer.ts';
 
 /** The volume header in the store, which points to the start of the map. */
 export interface VolumeHeader {
@@ -21,6 +22,8 @@ export interface VolumeHeader {
   readonly nextPageSequence: number;
   /** Absent for a table, and in a log from below feature level 4: all blocks are then hot, and unfenced if unclean. */
   readonly regions?: Regions;
+  /** Absent until a client has written at feature level 8. */
+  readonly writer?: WriterRecord;
 }
 
 /** The parts of a volume in which writes may be in flight. Each set may have more blocks than necessary. */
@@ -53,10 +56,14 @@ export type MapChange =
   | { readonly kind: 'takeover'; readonly generation: Generation }
   /** All block objects of unclean generations that the map references are fenced, so no generation is unclean. */
   | { readonly kind: 'fenced' }
+  /** A new term begins. */
+  | { readonly kind: 'writer'; readonly writer: WriterRecord }
   | RegionChange;
 
-/** A change of the generations or their regions, which affects no entry. */
-export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' }> | RegionChange;
+/** A change of the generations, their regions or the writer, which affects no entry. */
+export type GenerationChange =
+  | Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' | 'writer' }>
+  | RegionChange;
 /** A change of entries. */
 export type EntryChange = Exclude<MapChange, GenerationChange>;
 
@@ -88,7 +95,8 @@ export interface KeysChange {
 export type LoggedChange = MapChange | KeysChange;
 
 export function changesGenerations(change: LoggedChange): change is GenerationChange {
-  return change.kind === 'naming' || change.kind === 'takeover' || change.kind === 'fenced' || changesRegions(change);
+  const { kind } = change;
+  return kind === 'naming' || kind === 'takeover' || kind === 'fenced' || kind === 'writer' || changesRegions(change);
 }
 
 export function changesRegions(change: LoggedChange): change is RegionChange {

@@ -17,7 +17,9 @@ import {
   healedSince,
   healingsOf,
   isDamageTracked,
+  type VolumeRecord,
 } from '../../registry/index.ts';
+import type { ClientTable } from '../../services/nbd-clients/client-table.ts';
 import type { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import type { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
@@ -26,6 +28,7 @@ interface Receivers {
   readonly index: Pick<IndexChild, 'notify'>;
   readonly routes: Pick<IndexRoutes, 'update'>;
   readonly writers?: Pick<NamedWriters, 'reconcile'>;
+  readonly clients?: Pick<ClientTable, 'update' | 'remove'>;
 }
 
 export class ControlNotices {
@@ -37,6 +40,7 @@ export class ControlNotices {
   private readonly index: Receivers['index'];
   private readonly routes: Receivers['routes'];
   private readonly writers: Receivers['writers'];
+  private readonly clients: Receivers['clients'];
   private readonly peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>;
   private readonly nodeLease: NodeLease;
   private readonly disconnects: Disconnects;
@@ -44,7 +48,7 @@ export class ControlNotices {
 
   constructor(
     volumes: Volumes,
-    { index, routes, writers }: Receivers,
+    { index, routes, writers, clients }: Receivers,
     peers: Pick<Peers, 'replaceAll' | 'update' | 'remove'>,
     nodeLease: NodeLease,
     disconnects: Disconnects,
@@ -56,6 +60,7 @@ export class ControlNotices {
     this.index = index;
     this.routes = routes;
     this.writers = writers;
+    this.clients = clients;
     this.peers = peers;
     this.nodeLease = nodeLease;
   }
@@ -66,7 +71,7 @@ export class ControlNotices {
     this.level = level;
     this.index.notify('table', { volumes, nodes, level });
     this.peers.replaceAll(nodes);
-    for (const volume of volumes) this.disconnects.update(volume);
+    for (const volume of volumes) this.updateClients(volume);
     this.volumes.replaceAll(volumes);
     this.writers?.reconcile();
     this.routes.update(volumes.find(({ kind }) => kind === 'table') ?? null);
@@ -76,13 +81,14 @@ export class ControlNotices {
   registry(notice: RegistryNotice): void {
     this.index.notify('registry', notice);
     if ('volume' in notice) {
-      this.disconnects.update(notice.volume);
+      this.updateClients(notice.volume);
       this.volumes.update(notice.volume);
       this.writers?.reconcile([notice.volume.id]);
       if (notice.volume.kind === 'table') this.routes.update(notice.volume);
       this.checkClients();
     } else if ('removed' in notice) {
       this.disconnects.remove(notice.removed);
+      this.clients?.remove(notice.removed);
       this.volumes.remove(notice.removed);
       this.checkClients();
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
@@ -103,6 +109,11 @@ export class ControlNotices {
 
   isOnDamageRecord(block: ObjectName): boolean {
     return this.damageKeys.has(damageKey(block));
+  }
+
+  private updateClients(record: VolumeRecord): void {
+    this.disconnects.update(record);
+    this.clients?.update(record);
   }
 
   private checkClients(): void {

@@ -36,6 +36,7 @@ import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
+import { ClientFile } from '../../services/nbd-clients/client-file.ts';
 import { CurrentNames } from '../../services/nbd-clients/current-names.ts';
 import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
@@ -127,8 +128,8 @@ process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
 process.on('SIGHUP', () => undefined);
 
-async function leave({ kept, nodeStore: { pin } }: DataProcess): Promise<void> {
-  await Promise.all([kept.leave(), pin?.check()]);
+async function leave({ kept, clients, nodeStore: { pin } }: DataProcess): Promise<void> {
+  await Promise.all([clients.stopWith(() => kept.leave()), pin?.check()]);
   if (pin?.problem != null) await flushToExit(data());
 }
 
@@ -183,19 +184,18 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     bootId: journalBootId(config, bootId),
     hostBootId: bootId,
     writerPids: new WriterPidFiles({ directory: home.path, hostDirectory, bootId, clusterId: config.clusterId, log }),
+    clientStorage: new ClientFile({ directory: home.path, bootId, clusterId: config.clusterId, log }),
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
+    hasLease: (node) => peers.hasLease(node),
     links: () => peers.reachable(),
     meter,
   });
   const { volumes, routes, lease, barrier } = services;
   net.handle('bulk', routes.withFallback(volumes.sessions));
-  const unconfirmed = new UnconfirmedNames({
-    idOf: (name) => volumes.catalog.find(name)?.id,
-    barrier,
-    clock: systemClock,
-  });
+  const idOf = (name: string) => volumes.catalog.find(name)?.id;
+  const unconfirmed = new UnconfirmedNames({ idOf, barrier, clock: systemClock });
   const names = new CurrentNames(volumes, (timeoutMs) => channel.request('barrier', { timeoutMs }), unconfirmed);
   const registered = new RegisteredClients({
     directory: names,
@@ -235,7 +235,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
 
 function exportRegistry(
   { clusterId }: NodeConfig,
-  { volumes, writers, store }: DataServices,
+  { volumes, writers, clients, store }: DataServices,
   names: CurrentNames,
 ): ExportRegistry {
   return {
@@ -243,6 +243,7 @@ function exportRegistry(
     current: names.afterBarrier.bind(names),
     clusterId,
     writers,
+    clients,
     healedBlocks: (id, root) => locateBlocks(store, root, data().notices.healedSince(id)),
   };
 }
@@ -273,6 +274,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();
+  data().clients.begin();
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   data().registered.begin();
@@ -327,8 +329,7 @@ async function stopClients({ keep }: { keep: boolean }): Promise<void> {
   const checked = nodeStore.pin?.check();
   volumes.stopThrottling();
   await data().writers.stop();
-  if (keep) await kept.leave();
-  else await Promise.all(servers.map((server) => server.close()));
+  await data().clients.stopWith(() => (keep ? kept.leave() : Promise.all(servers.map((server) => server.close()))));
   await checked;
 }
 

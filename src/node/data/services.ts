@@ -3,6 +3,7 @@
  * they serve.
  */
 
+import { randomInt } from 'node:crypto';
 import { type Clock, processExists, type VolumeId } from '../../base/index.ts';
 import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
@@ -10,7 +11,7 @@ import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts
 import { IndexRoutes } from '../../cluster/index-routes.ts';
 import type { ControlMethods, DataMethods } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { mayBeQemu } from '../../daemon/peer-pids.ts';
+import { mayBeQemu, processStart } from '../../daemon/peer-pids.ts';
 import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache, searchFor } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
@@ -18,6 +19,8 @@ import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
 import { hasPart, invalidateSets, readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
+import type { ClientStorage } from '../../services/nbd-clients/client-file.ts';
+import { ClientTable } from '../../services/nbd-clients/client-table.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import type { WriterPids } from '../../services/nbd-clients/writer-pids.ts';
 import { sweeperMethods } from '../../services/nodes/removed-node-sweeper.ts';
@@ -45,12 +48,23 @@ const RADOS_READ_AHEAD_BYTES = 64 << 20;
 export interface DataServicesOptions
   extends Pick<
     VolumeContext,
-    'livenessEpoch' | 'level' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter' | 'isOnDamageRecord'
+    | 'livenessEpoch'
+    | 'level'
+    | 'takeovers'
+    | 'bootId'
+    | 'clock'
+    | 'log'
+    | 'linkTo'
+    | 'hasLease'
+    | 'meter'
+    | 'isOnDamageRecord'
   > {
   readonly config: NodeConfig;
   readonly store: NodeStore;
   readonly hostBootId: string;
   readonly writerPids?: WriterPids;
+  /** Without it, the table of clients does not outlive the process. */
+  readonly clientStorage?: ClientStorage;
   /** The links to all other nodes. */
   readonly links: () => readonly Link[];
   /** Sends a request to the control process. */
@@ -65,6 +79,7 @@ export interface DataServices {
   readonly lease: NodeLease;
   readonly volumes: Volumes;
   readonly writers: NamedWriters;
+  readonly clients: ClientTable;
   readonly readAheadBudget: ReadAheadBudget;
   readonly healings: Healings;
   readonly diskCache: DiskCacheWatch;
@@ -77,7 +92,7 @@ export interface DataServices {
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
-  const { config, store, links, request, launchIndex, hostBootId, writerPids, ...shared } = options;
+  const { config, store, links, request, launchIndex, hostBootId, writerPids, clientStorage, ...shared } = options;
   const { bootId, clock, livenessEpoch, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
   // The method table cannot express which result type belongs to which command.
@@ -87,8 +102,17 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const readAheadBudget = new ReadAheadBudget(clock, readAheadBytes);
   const healings = new Healings(store, readAheadBudget, config.clusterId);
   let garbageEvents = 0;
+  const clients: ClientTable = new ClientTable({
+    storage: clientStorage ?? { read: () => [], write: async () => undefined },
+    processes: { exists: processExists, startOf: processStart, reconnectsByItself: mayBeQemu },
+    recordOf: (id) => volumes.recordById(id),
+    newId: () => randomInt(1, 2 ** 48),
+    onRefused: ({ id, ...client }) => log.warn({ volume: id, ...client }, 'refused a second writer'),
+    clock,
+  });
   const context: VolumeContext = {
     ...shared,
+    clients,
     node: config.name,
     registry,
     blockStore: store,
@@ -138,6 +162,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
       recordOf: (id) => volumes.catalog.visible(id),
       propose: (command) => request('propose', command),
     }),
+    clients,
     readAheadBudget,
     healings,
     diskCache: new DiskCacheWatch(() => store.diskCache?.status(), clock),

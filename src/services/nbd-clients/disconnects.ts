@@ -8,9 +8,18 @@ import { reservedNamesOf, type VolumeRecord } from '../../registry/index.ts';
 import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 import type { UnconfirmedNames } from './unconfirmed-names.ts';
 
+type Order = NonNullable<VolumeRecord['disconnected']>;
+
+/** Returns true if the orders up to the latest one address a client that attached after `before` of them. */
+export function isAddressedBy({ count, client }: Order, address: string, before: number): boolean {
+  if (count === before) return false;
+  // Only the latest order's target is recorded, so any missed order applies to all clients.
+  return count > before + 1 || client === null || isAddressOf(address, client);
+}
+
 export class Disconnects {
   /** The latest disconnect order of each volume that ever had one. */
-  private readonly orders = new Map<VolumeId, NonNullable<VolumeRecord['disconnected']>>();
+  private readonly orders = new Map<VolumeId, Order>();
   private readonly node: string;
   private readonly clientsOf: (record: VolumeRecord) => AttachedClient[];
   private readonly unconfirmed: UnconfirmedNames | undefined;
@@ -56,10 +65,8 @@ export class Disconnects {
 
   /** Returns true if a client that attached after `before` disconnect orders must be disconnected. */
   mustDisconnect(id: VolumeId, address: string, before: number): boolean {
-    const { count = 0, client = null } = this.orders.get(id) ?? {};
-    if (count === before) return false;
-    // Only the latest order's target is recorded, so any missed order applies to all clients.
-    return count > before + 1 || client === null || isAddressOf(address, client);
+    const order = this.orders.get(id);
+    return order === undefined ? before !== 0 : isAddressedBy(order, address, before);
   }
 
   remove(id: VolumeId): void {

@@ -17,6 +17,8 @@ import type { Completion, Link, PayloadSink } from '../../net/index.ts';
 import { abandonedError, changes, type Extent, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import type { IoGrant, Tokens } from '../limits/io-budget.ts';
+import type { WriterRequest, WriterState } from '../writers/gate.ts';
+import { NO_CLIENT } from '../writers/rule.ts';
 import { isWithinShare } from './credit.ts';
 import type { SentSequences } from './sequences.ts';
 import {
@@ -29,8 +31,10 @@ import {
   DONE,
   decodeExtents,
   decodeFailure,
+  decodeWriterState,
   EXTENT_BYTES,
   EXTENTS,
+  encodeWriterRequest,
   extentsCodec,
   FIRST_WRITE,
   firstWriteCodec,
@@ -41,12 +45,14 @@ import {
   malformed,
   TOKENS,
   tokensCodec,
+  UNCLAIMED,
+  WRITER,
 } from './wire.ts';
 
 /** How long an owner may take to accept a session before the volume's state is reevaluated. */
 const ATTACH_TIMEOUT_MS = 1000;
-/** Timeout of an extents request. The owner waits for its store, and may have to wait for its lease. */
-const EXTENTS_TIMEOUT_MS = 30_000;
+/** Timeout of a request for extents or to the gate. The owner waits for its store, and may have to wait for its lease. */
+const QUERY_TIMEOUT_MS = 30_000;
 /** Long, because each request that a stalled owner leaves without a response keeps its link credit. */
 const TOKENS_TIMEOUT_MS = 30_000;
 
@@ -111,6 +117,7 @@ export class RemoteVolume {
     sequence: 0,
     behind: 0,
     isDiscard: false,
+    client: NO_CLIENT,
   };
   private readonly idle: RemoteIo[] = [];
   /** Every `RemoteIo` that this session has allocated. One with an I/O is in flight, or awaits its return. */
@@ -120,6 +127,8 @@ export class RemoteVolume {
   /** True once a change without a sequence number has had to wait. */
   private hasNewChanges = false;
   private readonly unsubscribe: (() => void)[];
+  /** The requests to the gate in flight, which must not wait for a stalled owner once the session has ended. */
+  private readonly gateRequests = new Set<(error: ArchipelagoError) => void>();
   private clients: number;
   /** Until then the end of a connection is harmless: an idle one may have been closing when the session started. */
   private hasUsedLink = false;
@@ -187,13 +196,34 @@ export class RemoteVolume {
   async extents(offset: number, length: number, maxExtents: number, base?: PageRef | null): Promise<Extent[]> {
     const range = { session: this.options.session, offset, length, maxExtents };
     const message = base ? changedExtentsCodec.encode({ ...range, ...base }) : extentsCodec.encode(range);
-    const options = { timeoutMs: EXTENTS_TIMEOUT_MS, replyBytes: maxExtents * EXTENT_BYTES };
+    const options = { timeoutMs: QUERY_TIMEOUT_MS, replyBytes: maxExtents * EXTENT_BYTES };
     while (this.link.connected && !this.link.canRequest(0, options.replyBytes)) await this.linkChange();
     const reply = await this.link.call(base ? CHANGED_EXTENTS : EXTENTS, message, null, options);
     if (reply.status === DONE) return decodeExtents(reply.payload, length);
-    if (reply.status === MOVED)
-      throw new ArchipelagoError('stale-epoch', `node ${this.node} does not serve the volume now`);
-    throw decodeFailure(reply.metadata);
+    throw reply.status === MOVED ? this.movedError() : decodeFailure(reply.metadata);
+  }
+
+  /** Rejects like `extents`. */
+  async askGate(request: WriterRequest): Promise<WriterState> {
+    const { promise, resolve, reject } = Promise.withResolvers<WriterState>();
+    if (this.ended) throw this.movedError();
+    this.gateRequests.add(reject);
+    this.callGate(request).then(resolve, reject);
+    return promise.finally(() => this.gateRequests.delete(reject));
+  }
+
+  private async callGate(request: WriterRequest): Promise<WriterState> {
+    const message = encodeWriterRequest(this.options.session, request);
+    while (this.link.connected && !this.link.canRequest(0, 0)) await this.linkChange();
+    const reply = await this.link.call(WRITER, message, null, { timeoutMs: QUERY_TIMEOUT_MS, replyBytes: 0 });
+    if (reply.status === DONE) return decodeWriterState(reply.metadata);
+    if (reply.status !== MOVED) throw decodeFailure(reply.metadata);
+    this.end();
+    throw this.movedError();
+  }
+
+  private movedError(): ArchipelagoError {
+    return new ArchipelagoError('stale-epoch', `node ${this.node} does not serve the volume now`);
   }
 
   /** Notifies the owner of a local client's first write. Resolves to false if the owner did not confirm it. */
@@ -253,6 +283,7 @@ export class RemoteVolume {
     request.length = io.length;
     request.fua = io.fua;
     request.isDiscard = io.isDiscard;
+    request.client = io.sender?.idFor(io) ?? NO_CLIENT;
     const remote = this.idle.pop() ?? this.newIo();
     remote.io = io;
     remote.receivedBytes = 0;
@@ -296,7 +327,8 @@ export class RemoteVolume {
       return;
     }
     this.retire(remote, io);
-    if (status !== DONE) io.done(decodeFailure(metadata));
+    if (status === UNCLAIMED && io.sender !== null) io.sender.claimFor(io);
+    else if (status !== DONE) io.done(decodeFailure(metadata));
     else io.done(remote.receivedBytes === (io.kind === IO_READ ? io.length : 0) ? null : malformed('I/O response'));
     if (this.state === 'ending') this.tryEnd();
     else if (!this.waiting.empty) this.sendWaiting();
@@ -389,6 +421,7 @@ export class RemoteVolume {
 
   private finish(remotes: RemoteIo[]): void {
     this.state = 'ended';
+    for (const reject of this.gateRequests) reject(this.movedError());
     const unacknowledged = remotes.sort((a, b) => a.order - b.order).map((remote) => remote.io as VolumeIo);
     for (let io = this.waiting.shift(); io !== null; io = this.waiting.shift()) unacknowledged.push(io);
     this.options.ended(unacknowledged);

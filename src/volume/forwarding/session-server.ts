@@ -15,10 +15,13 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import { DEFAULT_LIMITS, type Handler, type Link, type Responder } from '../../net/index.ts';
+import type { Ownership } from '../context.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS, VolumeIo } from '../device.ts';
 import type { AttemptMessage } from '../preparation.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import type { Volume } from '../volume.ts';
+import type { KnownClients } from '../writers/client.ts';
+import type { WriterGate, WriterRequest } from '../writers/gate.ts';
 import { type DedupWindow, MAX_SEQUENCE } from './sequences.ts';
 import {
   ATTACH,
@@ -31,9 +34,11 @@ import {
   DONE,
   decodeCompleted,
   decodeObjectNames,
+  decodeWriterRequest,
   EXTENTS,
   type ExtentsMessage,
   encodeExtents,
+  encodeWriterState,
   errorCodec,
   extentsCodec,
   FAILED,
@@ -49,10 +54,15 @@ import {
   MOVED,
   malformed,
   PREPARE,
+  PRESENCE,
   prepareCodec,
+  presenceCodec,
+  presenceReplyCodec,
   SYNC_FIRST,
   TOKENS,
   tokensCodec,
+  UNCLAIMED,
+  WRITER,
 } from './wire.ts';
 
 /** How long an attach waits for the volume to be served here before the sender gets `MOVED`. */
@@ -92,17 +102,19 @@ class ForwardingSession {
   readonly peerId: string;
   readonly incarnation: number;
   readonly number: number;
-  /** Belongs to the ownership under `epoch`. */
+  /** Like `gate`, belongs to the ownership under `epoch`. */
   readonly window: DedupWindow;
+  readonly gate: WriterGate;
   clients: number;
   inFlight = 0;
   /** The session accepts no more I/O. */
   hasEnded = false;
   private idleWaiters: (() => void)[] = [];
 
-  constructor(volume: Volume, window: DedupWindow, link: Link, message: AttachMessage) {
+  constructor(volume: Volume, { completed, gate }: Ownership, link: Link, message: AttachMessage) {
     this.volume = volume;
-    this.window = window;
+    this.window = completed.of(link.name, message.origin);
+    this.gate = gate;
     this.epoch = message.epoch;
     this.peerId = link.peerId;
     this.incarnation = link.incarnation;
@@ -127,6 +139,7 @@ class ForwardingSession {
 /** The part of the volume directory that the server uses. */
 export interface VolumeLookup {
   volumeById(id: VolumeId): Volume | null;
+  readonly clients?: KnownClients | undefined;
 }
 
 export class SessionServer implements Handler {
@@ -204,6 +217,15 @@ export class SessionServer implements Handler {
       case EXTENTS:
         this.extents(link, extentsCodec.decode(metadata), responder);
         return;
+      case WRITER:
+        this.askGate(link, decodeWriterRequest(metadata), responder);
+        return;
+      case PRESENCE: {
+        const { volume, client } = presenceCodec.decode(metadata);
+        const isProtected = this.lookup.clients?.isProtected(volume as VolumeId, client) ?? false;
+        responder.reply(DONE, presenceReplyCodec.encode({ isProtected }));
+        return;
+      }
       case TOKENS: {
         const wanted = tokensCodec.decode(metadata);
         const grant = this.servedSession(link, wanted.session)?.session.volume.grantTokens(wanted);
@@ -223,9 +245,9 @@ export class SessionServer implements Handler {
         );
         return;
       case HAND_OVER: {
-        const { nextPageSequence, answered, placed, ...message } = handOverCodec.decode(metadata);
+        const { nextPageSequence, answered, placed, isGateOpen, ...message } = handOverCodec.decode(metadata);
         const attempt = message as AttemptMessage;
-        const state = { nextPageSequence, completed: decodeCompleted(answered), placed };
+        const state = { nextPageSequence, completed: decodeCompleted(answered), placed, isGateOpen };
         const volume = this.lookup.volumeById(attempt.volume);
         const prepared = volume?.receiveHandOver(attempt, decodeObjectNames(payload), state);
         // A new owner without the handover state could never serve the volume.
@@ -275,10 +297,7 @@ export class SessionServer implements Handler {
         return MOVED;
       this.end(session);
     }
-    sessions.set(
-      message.session,
-      new ForwardingSession(volume, ownership.completed.of(link.name, message.origin), link, message),
-    );
+    sessions.set(message.session, new ForwardingSession(volume, ownership, link, message));
     return DONE;
   }
 
@@ -340,11 +359,19 @@ export class SessionServer implements Handler {
     }
     found.served.extents(offset, length, Math.min(maxExtents, MAX_EXTENTS), base).then(
       (extents) => responder.reply(DONE, EMPTY, encodeExtents(extents)),
-      (cause: unknown) => {
-        const { code, message, hint } = ArchipelagoError.from(cause, 'finding extents');
-        if (code === 'stale-epoch') responder.reply(MOVED, EMPTY);
-        else responder.reply(FAILED, errorCodec.encode({ code, message, hint: hint ?? '' }));
-      },
+      (cause: unknown) => replyWithError(responder, ArchipelagoError.from(cause, 'finding extents')),
+    );
+  }
+
+  private askGate(link: Link, request: WriterRequest & { readonly session: number }, responder: Responder): void {
+    const volume = this.servedSession(link, request.session)?.session.volume;
+    if (volume === undefined) {
+      responder.reply(MOVED, EMPTY);
+      return;
+    }
+    volume.serveGate(request, link.name).then(
+      (state) => responder.reply(DONE, encodeWriterState(state)),
+      (cause: unknown) => replyWithError(responder, ArchipelagoError.from(cause, 'serving a writer')),
     );
   }
 
@@ -386,13 +413,11 @@ export class SessionServer implements Handler {
         : session.volume.restricted && changes(io.kind)
           ? session.volume.changeRefusal(link.name)
           : null;
-    if (refusal !== null) {
+    if (refusal !== null || !session.gate.admits(io.kind, message.client)) {
       io.session = null;
       this.idle.push(io);
-      responder.reply(
-        FAILED,
-        errorCodec.encode({ code: refusal.code, message: refusal.message, hint: refusal.hint ?? '' }),
-      );
+      if (refusal === null) responder.reply(UNCLAIMED, EMPTY);
+      else replyWithError(responder, refusal);
       return;
     }
     if (message.sequence !== 0) {
@@ -449,6 +474,11 @@ export class SessionServer implements Handler {
     if (sessions?.get(session.number) === session) sessions.delete(session.number);
     if (session.inFlight > 0) this.ending.add(session);
   }
+}
+
+function replyWithError(responder: Responder, { code, message, hint }: ArchipelagoError): void {
+  if (code === 'stale-epoch') responder.reply(MOVED, EMPTY);
+  else responder.reply(FAILED, errorCodec.encode({ code, message, hint: hint ?? '' }));
 }
 
 /** The length of a read sizes a buffer, so the credit of its request must cover it. */

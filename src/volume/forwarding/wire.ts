@@ -10,8 +10,11 @@ import { isUtf8 } from 'node:buffer';
 import protobuf from 'protobufjs/light.js';
 import { ArchipelagoError, assert, type Generation, type PageRef, viewOf, writeCounter } from '../../base/index.ts';
 import type { ObjectName } from '../../blocker/index.ts';
+import type { Term } from '../../mapper/index.ts';
 import type { Extent } from '../device.ts';
 import type { IoGrant, Tokens } from '../limits/io-budget.ts';
+import { WRITER_ACTIONS, type WriterRequest, type WriterState } from '../writers/gate.ts';
+import { NO_CLIENT, termOf, VOID_TICKET } from '../writers/rule.ts';
 import { type CompletedChanges, MAX_SEQUENCE, SEQUENCE_WINDOW } from './sequences.ts';
 
 // Without Long, 64-bit fields decode to numbers, which represent all our counters exactly. This must precede the setup
@@ -41,6 +44,11 @@ export const FIRST_WRITE = 7;
 /** Requests tokens for a volume with I/O limits; a `TokensMessage`. The response, sent at once, is an `IoGrant`. */
 export const TOKENS = 10;
 
+/** A request to the owner's `WriterGate`. See `encodeWriterRequest` and `encodeWriterState`. */
+export const WRITER = 17;
+/** Asks a node whether the guard protects one of its clients. */
+export const PRESENCE = 18;
+
 /** Response statuses. */
 export const DONE = 0;
 /** The owner or epoch has changed, or the session has ended. Nothing was executed; resend to the current owner. */
@@ -52,6 +60,8 @@ export const FAILED = 2;
  * first.
  */
 export const SYNC_FIRST = 3;
+/** The change was not executed, because its client must claim the volume first. */
+export const UNCLAIMED = 4;
 
 export interface AttachMessage {
   volume: number;
@@ -74,6 +84,8 @@ export interface IoMessage {
   /** The distance from `sequence` down to the oldest unacknowledged number. */
   behind: number;
   isDiscard: boolean;
+  /** The id of the client, or `NO_CLIENT`. */
+  client: number;
 }
 
 export interface ExtentsMessage {
@@ -111,6 +123,7 @@ export interface HandOverMessage extends PrepareMessage {
   answered: Uint8Array;
   /** An administrator has placed the volume on the receiver. */
   placed: boolean;
+  isGateOpen: boolean;
 }
 
 export interface ErrorMessage {
@@ -185,6 +198,7 @@ export const ioCodec = codec<IoMessage>('Io', {
   sequence: 'uint64',
   behind: 'uint32',
   isDiscard: 'bool',
+  client: 'uint64',
 });
 const RANGE = { session: 'uint64', offset: 'uint64', length: 'uint64', maxExtents: 'uint32' } as const;
 export const extentsCodec = codec<ExtentsMessage>('Extents', RANGE);
@@ -209,8 +223,59 @@ export const handOverCodec = codec<HandOverMessage>('HandOver', {
   nextPageSequence: 'uint64',
   answered: 'bytes',
   placed: 'bool',
+  isGateOpen: 'bool',
 });
 export const errorCodec = codec<ErrorMessage>('Error', { code: 'string', message: 'string', hint: 'string' });
+export const presenceCodec = codec<{ volume: number; client: number }>('Presence', {
+  volume: 'uint64',
+  client: 'uint64',
+});
+export const presenceReplyCodec = codec<{ isProtected: boolean }>('PresenceReply', { isProtected: 'bool' });
+
+const TERM = { epoch: 'uint64', count: 'uint64' } as const;
+const writerRequestCodec = codec<Term & Record<'session' | 'action' | 'id', number>>('WriterRequest', {
+  ...TERM,
+  session: 'uint64',
+  action: 'uint32',
+  id: 'uint64',
+});
+const writerStateCodec = codec<
+  Term &
+    Omit<WriterState, 'writer' | 'position'> & { client: number; node: string; ownerEpoch: number; flushes: number }
+>('WriterState', {
+  ...TERM,
+  client: 'uint64',
+  node: 'string',
+  isExempt: 'bool',
+  isChanging: 'bool',
+  ownerEpoch: 'uint64',
+  flushes: 'uint64',
+  markingFlush: 'uint64',
+});
+
+export function encodeWriterRequest(session: number, { action, id, ticket }: WriterRequest): Uint8Array {
+  return writerRequestCodec.encode({ ...(ticket ?? VOID_TICKET), session, action: WRITER_ACTIONS.indexOf(action), id });
+}
+
+export function decodeWriterRequest(bytes: Uint8Array): WriterRequest & { readonly session: number } {
+  const { epoch, count, session, action: place, id } = writerRequestCodec.decode(bytes);
+  const action = WRITER_ACTIONS[place];
+  if (action === undefined || id === NO_CLIENT) throw malformed('request for a writer');
+  return { session, action, id, ticket: { epoch, count } };
+}
+
+export function encodeWriterState({ writer, position, ...rest }: WriterState): Uint8Array {
+  const { client = NO_CLIENT, node = '' } = writer ?? {};
+  const { epoch: ownerEpoch, flushes } = position;
+  return writerStateCodec.encode({ ...termOf(writer), client, node, ownerEpoch, flushes, ...rest });
+}
+
+export function decodeWriterState(bytes: Uint8Array): WriterState {
+  const { epoch, count, client, node, isExempt, isChanging, ownerEpoch, flushes, markingFlush } =
+    writerStateCodec.decode(bytes);
+  const writer = client === NO_CLIENT ? null : { term: { epoch, count }, client, node };
+  return { writer, isExempt, isChanging, position: { epoch: ownerEpoch, flushes }, markingFlush };
+}
 
 /** Returns the error of a `FAILED` response, or the reason why it cannot be read. */
 export function decodeFailure(metadata: Uint8Array): ArchipelagoError {

@@ -28,9 +28,15 @@ export class WritingClients {
   private count = 0;
   /** The attach epoch of the client whose first write no owner has confirmed yet. */
   private unconfirmed: Epoch | null = null;
+  private readonly isDisplaced: () => boolean;
+
+  /** `isDisplaced` returns true if the volume's only writer is at another node, as after a live migration. */
+  constructor(isDisplaced = () => false) {
+    this.isDisplaced = isDisplaced;
+  }
 
   get any(): boolean {
-    return this.count > 0;
+    return this.count > 0 && !this.isDisplaced();
   }
 
   /** Registers a client's first write. `elsewhere` is true if this node is not the owner. */

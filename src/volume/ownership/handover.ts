@@ -8,8 +8,7 @@ import { ArchipelagoError, assert, type Epoch, type VolumeId } from '../../base/
 import type { ObjectName, UnsyncedWatch } from '../../blocker/index.ts';
 import type { Link } from '../../net/index.ts';
 import type { NodeRecord, VolumeRecord } from '../../registry/index.ts';
-import type { VolumeContext } from '../context.ts';
-import type { DedupWindows } from '../forwarding/sequences.ts';
+import type { Ownership, VolumeContext } from '../context.ts';
 import {
   DONE,
   encodeCompleted,
@@ -88,7 +87,7 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
     });
     const steps = new StepTimes(context);
     assert(volume.ownership !== null, 'a volume served here is owned');
-    const sender = new HandOverSender(link, volume.record.id, served, volume.ownership.completed, placed);
+    const sender = new HandOverSender(link, volume.record.id, served, volume.ownership, placed);
     // A long sync may precede a message.
     const release = link.hold();
     try {
@@ -148,18 +147,18 @@ class HandOverSender {
   private readonly link: Link;
   private readonly volume: VolumeId;
   private readonly served: ServedVolume;
-  private readonly completed: DedupWindows;
+  private readonly ownership: Ownership;
   /** An administrator requested the handover. */
   private readonly placed: boolean;
   private readonly attempt = ++attempts;
   private watch: UnsyncedWatch | null = null;
 
-  constructor(link: Link, volume: VolumeId, served: ServedVolume, completed: DedupWindows, placed: boolean) {
+  constructor(link: Link, volume: VolumeId, served: ServedVolume, ownership: Ownership, placed: boolean) {
     this.link = link;
     this.placed = placed;
     this.volume = volume;
     this.served = served;
-    this.completed = completed;
+    this.ownership = ownership;
   }
 
   private get map() {
@@ -208,8 +207,9 @@ class HandOverSender {
       attempt: this.attempt,
       idCount: this.idCount,
       nextPageSequence: this.map.pageSequence,
-      answered: encodeCompleted(this.completed.toHandOver()),
+      answered: encodeCompleted(this.ownership.completed.toHandOver()),
       placed: this.placed,
+      isGateOpen: this.ownership.gate.isOpen,
     });
     const status = await this.call(HAND_OVER, message, names.slice(names.length - rest));
     if (status === SYNC_FIRST) await this.map.store.sync();

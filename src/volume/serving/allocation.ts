@@ -27,7 +27,7 @@ export interface ScannedVolume {
 }
 
 /** The volume is stopped or has moved, so the caller must retry at the current owner. */
-function notServedNow(): ArchipelagoError {
+export function notServedNow(): ArchipelagoError {
   return new ArchipelagoError('stale-epoch', 'the volume is not served here now');
 }
 
@@ -141,7 +141,7 @@ async function scanChanges(
   return found.list;
 }
 
-function confirmOwnership(volume: ScannedVolume): Promise<void> {
+export function confirmOwnership(volume: ScannedVolume): Promise<void> {
   if (!volume.admits) throw notServedNow();
   const probe = new OwnershipProbe();
   volume.respondEmpty(probe);

@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
-import { IO_FLUSH, IO_READ, type VolumeIo } from '../device.ts';
+import { changes, IO_FLUSH, IO_READ, type VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import { FlushPredictor } from './flush-predictor.ts';
@@ -16,6 +16,8 @@ type Owned = { readonly map: OpenMap; readonly lease: ServingLease } | null;
 export class Responses {
   /** I/O in flight, counting a split I/O once, plus the other operations that a drain waits for. */
   inFlight = 0;
+  /** The admitted changes that have no response yet, including those that wait for free space. */
+  changesInFlight = 0;
   admitting = true;
   /** A mark has found the log sealed, so the volume must be given up. */
   isSealed = false;
@@ -141,6 +143,7 @@ export class Responses {
 
   private end(io: VolumeIo, error: ArchipelagoError | null): void {
     this.inFlight--;
+    if (changes(io.kind)) this.changesInFlight--;
     if (this.takeBack) {
       // This result is not valid for the next owner.
       io.hole = false;

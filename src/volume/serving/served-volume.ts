@@ -7,14 +7,23 @@
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, isZero, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import { type OpenMap, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
-import { abandonedError, type Extent, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../device.ts';
+import { type OpenMap, type PagedTree, SUB_BLOCKS, type WriterRecord } from '../../mapper/index.ts';
+import {
+  abandonedError,
+  changes,
+  type Extent,
+  IO_FLUSH,
+  IO_READ,
+  IO_WRITE,
+  IO_ZERO,
+  type VolumeIo,
+} from '../device.ts';
 import { FreeSpaceQueue } from '../free-space.ts';
 import type { ServingLease } from '../lease.ts';
 import type { IoMeter } from '../meter.ts';
 import type { ReadAheadBudget } from '../read-ahead/budget.ts';
 import { ReadAhead } from '../read-ahead/read-ahead.ts';
-import { findExtents } from './allocation.ts';
+import { findExtents, notServedNow } from './allocation.ts';
 import type { Block } from './block.ts';
 import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
 import { BlockTable, type BlockTableOwner } from './block-table.ts';
@@ -127,6 +136,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   submit(io: VolumeIo): void {
     assert(this.responses.admitting, 'I/O is submitted only while the volume admits it');
     this.responses.inFlight++;
+    if (changes(io.kind)) this.responses.changesInFlight++;
     if (io.kind !== IO_FLUSH) (io.kind === IO_READ ? this.readRun : this.writeRun).add(io);
     if (io.kind === IO_FLUSH) {
       this.copyAhead.recordFlush();
@@ -515,6 +525,29 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   respondEmpty(io: VolumeIo): void {
     this.responses.inFlight++;
     this.responses.respond(io, null);
+  }
+
+  get isChanging(): boolean {
+    return this.responses.changesInFlight > 0;
+  }
+
+  /**
+   * Makes a new term durable, as an operation that a drain waits for. Rejects with `stale-epoch` if the volume is not
+   * served here now.
+   */
+  async recordWriter(writer: WriterRecord): Promise<void> {
+    const { map, responses } = this;
+    if (!this.admits) throw notServedNow();
+    responses.inFlight++;
+    try {
+      await map.recordEvenWhenFull({ kind: 'writer', writer });
+      await map.flush();
+    } catch (error) {
+      if (map.failed) responses.onFailed?.();
+      throw this.revoked ? notServedNow() : error;
+    } finally {
+      responses.ended();
+    }
   }
 
   /** Drops all cached blocks. Call only while no I/O is in flight: after a snapshot point, or when closing. */

@@ -6,7 +6,11 @@ import type { DataProcess } from './data-process.ts';
 export async function attachGuest({ devices, services }: DataProcess, name: string, certificate?: string) {
   const { volumes, writers } = services;
   const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), writers };
-  const exports = new ClientExports(devices, registry, certificate, { isLocal: certificate === undefined, pid: null });
+  const exports = new ClientExports(devices, registry, certificate, {
+    isLocal: certificate === undefined,
+    pid: null,
+    address: '',
+  });
   const device = await exports.attach(name);
   return {
     volumeId: device.volumeId,
