@@ -13,6 +13,7 @@ export const MAX_REMOVED = 10_000;
 const MAX_LINE_BYTES = 3 * (256 + 1024) + 2;
 /** Blank lines do not count as names, so they need their own limit. */
 const MAX_BLANK_BYTES = 2 ** 20;
+const CHARGED_AT_ONCE_BYTES = 64 << 10;
 const BYTE_ORDER_MARK = '\xef\xbb\xbf';
 const WHITE_SPACE = ' \t\v\f\r';
 
@@ -38,22 +39,34 @@ export async function handleBulkDelete(request: SwiftRequest, context: core.Requ
   core.enforce(context, 'administer', 'bulk-delete');
   const form = formOf(request);
   if (form === null) return NOT_ACCEPTABLE;
-  const outcome: Outcome = { removed: 0, missing: 0, errors: [] };
-  let count = 0;
-  let batch: string[] = [];
-  for await (const line of linesOf(context, core.whileAuthorized(context, request.body))) {
-    if (++count > MAX_REMOVED)
-      return text(
-        413,
-        `A bulk delete is limited to ${MAX_REMOVED} objects. The first of the listed objects were deleted.`,
-      );
-    batch.push(line);
-    if (batch.length < core.REMOVED_AT_ONCE) continue;
-    await remove(request, batch, context, outcome);
-    batch = [];
+  const releases: (() => void)[] = [];
+  try {
+    // A list that is refused must delete nothing, so all of it is read first.
+    const lines: string[] = [];
+    for await (const line of linesOf(context, charged(context, core.whileAuthorized(context, request.body), releases)))
+      if (lines.push(line) > MAX_REMOVED)
+        return text(413, `A bulk delete is limited to ${MAX_REMOVED} objects. Nothing was deleted.`);
+    const outcome: Outcome = { removed: 0, missing: 0, errors: [] };
+    for (let at = 0; at < lines.length; at += core.REMOVED_AT_ONCE)
+      await remove(request, lines.slice(at, at + core.REMOVED_AT_ONCE), context, outcome);
+    return bulkResponse(outcome, form);
+  } finally {
+    for (const release of releases) release();
   }
-  await remove(request, batch, context, outcome);
-  return bulkResponse(outcome, form);
+}
+
+/** Counts the body as a document of its sender, until the caller runs `releases`. */
+async function* charged(context: core.RequestContext, body: AsyncIterable<Uint8Array>, releases: (() => void)[]) {
+  const account = context.principal.identity?.account ?? '';
+  let unchargedBytes = 0;
+  for await (const piece of body) {
+    unchargedBytes += piece.byteLength;
+    if (unchargedBytes >= CHARGED_AT_ONCE_BYTES) {
+      releases.push(context.core.data.manifests.reserve(account, unchargedBytes));
+      unchargedBytes = 0;
+    }
+    yield piece;
+  }
 }
 
 async function remove(

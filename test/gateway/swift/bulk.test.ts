@@ -106,6 +106,13 @@ describe('a bulk delete', () => {
     });
   });
 
+  it('deletes nothing if the list has too many names, or ends with a line that is too long', async () => {
+    const lines = ['box/report', ...Array<string>(9_999).fill('box/missing')].join('\n');
+    expect((await bulkDelete(`${lines}\nbox/last`)).status).toBe(413);
+    expect((await bulkDelete(`${lines}${'x'.repeat(4000)}`)).status).toBe(400);
+    expect(await resultOf('box/report')).toMatchObject({ 'Number Deleted': 1 });
+  });
+
   it('accepts the longest encoded name, and rejects a longer line', async () => {
     const longest = `/${'%61'.repeat(256)}/${'%61'.repeat(1024)}`;
     expect(await resultOf(longest)).toMatchObject({ 'Number Not Found': 1 });
