@@ -39,7 +39,7 @@ async function putPolicy(request: S3Request, context: core.ContainerContext): Pr
   const document = await readDocument(request, core.POLICY_LIMITS.bytes);
   if (!isUtf8(document)) throw new S3Error('MalformedPolicy', 'A policy must be UTF-8.');
   await core.confirmAuthorized(context);
-  await core.putPolicy(context, document.toString()).catch((error: unknown) => {
+  await core.putPolicy(context, document.toString().replace(/^\ufeff/, '')).catch((error: unknown) => {
     throw error instanceof core.InvalidPolicy ? new S3Error('MalformedPolicy', error.message) : error;
   });
   return empty(204);

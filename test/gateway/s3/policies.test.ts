@@ -23,6 +23,14 @@ async function worldWith(...names: string[]): Promise<S3World> {
 }
 
 describe('a policy', () => {
+  it('loses the byte order mark with which an editor has saved it', async () => {
+    const world = await s3World();
+    const body = JSON.stringify({ Statement: allow('*', 'ListBucket') });
+    await raw(world, 'anna', 'PUT /bucket?policy', { body: `\ufeff${body}` });
+    expect((await raw(world, 'anna', 'GET /bucket?policy')).text).toBe(body);
+    expect(await swiftStatus(world, null, 'GET bucket')).toBe(204);
+  });
+
   it('is returned as it was sent, refused if invalid, and removed with its bucket', async () => {
     const world = await s3World();
     const body = JSON.stringify({ Statement: allow('*', 'ListBucket') }, null, 3);
