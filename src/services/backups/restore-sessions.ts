@@ -19,6 +19,7 @@ import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../vol
 import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';
 import { viewVolume } from '../volumes/lists.ts';
+import { checkRestoredName } from '../volumes/new-names.ts';
 import { describeTrash } from './descriptions.ts';
 import { continueLineage } from './lineage.ts';
 import { describeCopies, describePresent } from './present-volumes.ts';
@@ -32,8 +33,10 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
   const { registry } = cluster;
   async function begin(request: Request, signal: AbortSignal) {
     const { account, staging, ...volume } = request;
-    if (staging === undefined)
+    if (staging === undefined) {
+      await checkRestoredName(cluster, volume.name);
       return imports.begin({ ...volume, labels: account === undefined ? {} : { [ACCOUNT_LABEL]: account } }, 'restore');
+    }
     const { hasOrigin, image, lastForeignId } = staging;
     if (lastForeignId !== null && countSkippedIds(registry.nextVolumeId, lastForeignId) > 0)
       await cluster.propose({ type: 'skipVolumeIds', lastForeignId });

@@ -10,7 +10,7 @@ import { isBackupSnapshot, isTrashed, type Registry, type TrashedRecord } from '
 import { proposeChange } from '../volumes/changing.ts';
 import { proposeKeeping, restoreHint } from '../volumes/keeping.ts';
 import { viewVolume } from '../volumes/lists.ts';
-import { checkNewName } from '../volumes/new-names.ts';
+import { checkNewName, checkRestoredName } from '../volumes/new-names.ts';
 import { giveName } from '../volumes/reserved-names.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { expiryOf, PURGED_AT_ONCE, purgeCommand } from './expiry.ts';
@@ -52,6 +52,7 @@ export function trashHandlers(cluster: ClusterAccess) {
       const { name = (await request.volume()).trashed.name, force } = body;
       if (body.name !== undefined && name !== (await request.volume()).trashed.name)
         await checkNewName(cluster, { name });
+      else await checkRestoredName(cluster, name);
       return viewVolume(cluster, await giveName(cluster, { name, force }, restore));
     },
     async purgeFromTrash({ name }, { signal }) {

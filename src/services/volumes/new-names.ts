@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, refusePadded, refusePaddedLabels } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { Registry } from '../../registry/index.ts';
+import type { Registry, VolumeRecord } from '../../registry/index.ts';
 
 interface NameRequest {
   readonly name: string;
@@ -17,6 +17,18 @@ interface NameRequest {
 
 export function checkNewName(cluster: ClusterAccess, request: NameRequest): Promise<void> {
   return checkCurrent(cluster, () => refuseName(cluster.registry, request));
+}
+
+/** A backup may bring back a padded name, but not beside the same name with other padding, or with none. */
+export function checkRestoredName(cluster: ClusterAccess, name: string): Promise<void> {
+  const { registry } = cluster;
+  return checkCurrent(cluster, () => {
+    if (registry.byName(name) !== null) return;
+    const similar = [registry.byName(name.trim()), ...paddedTwins(registry, name)];
+    // The members of a group are hidden until all are complete, and may have been twins before.
+    const twin = similar.find((each) => each?.importer === null);
+    if (twin) throw twinError(name, twin);
+  });
 }
 
 export function checkLabelChanges(
@@ -47,11 +59,18 @@ function refuseName(registry: Registry, { name, labels = {}, renamed, snapshotOf
   const isDerived = origin !== null && name.startsWith(`${origin.name}@`);
   if (!isDerived || name !== name.trimEnd()) refusePadded('the name', name);
   const ownId = renamed === undefined ? null : registry.idOf(renamed);
-  const twin = registry
-    .byIds(registry.indexes.byTrimmedName.ids(name.trim()))
-    .find((each) => each.id !== ownId && (!isDerived || each.name.trimEnd() === name));
-  if (twin === undefined) return;
-  throw new ArchipelagoError('exists', `the name "${name}" differs from ${twin.kind} "${twin.name}" only by spaces`, {
+  const twin = paddedTwins(registry, name).find(
+    (each) => each.id !== ownId && (!isDerived || each.name.trimEnd() === name),
+  );
+  if (twin !== undefined) throw twinError(name, twin);
+}
+
+function paddedTwins(registry: Registry, name: string): readonly VolumeRecord[] {
+  return registry.byIds(registry.indexes.byTrimmedName.ids(name.trim()));
+}
+
+function twinError(name: string, twin: VolumeRecord): ArchipelagoError {
+  return new ArchipelagoError('exists', `the name "${name}" differs from ${twin.kind} "${twin.name}" only by spaces`, {
     hint: `choose another name, or rename that ${twin.kind}`,
   });
 }

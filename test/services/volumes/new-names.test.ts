@@ -65,6 +65,23 @@ describe.each([FLOOR_LEVEL, LATEST_LEVEL])('at level %d', (level) => {
     expect(await api('renameVolume', { name: ' db', body: { name: 'db' } })).toMatchObject({ name: 'db', labels });
   });
 
+  it.each([
+    ['db', 'db '],
+    ['db ', 'db'],
+    [' db', 'db '],
+  ])('neither a backup nor the trash brings back %j beside %j', async (name, present) => {
+    const { api, commit, handlers, time } = await withOlder(name);
+    await api('setTrashRetention', { body: { retentionMs: 3_600_000 } });
+    await api('removeVolume', { name });
+    commit(creation(present));
+    const twin = { code: 'exists', message: expect.stringContaining('only by spaces') };
+    const body = { name, size, blockSize: size };
+    await expect(time.until(handlers.beginRestore({ body }, {} as never))).rejects.toMatchObject(twin);
+    await expect(api('restoreFromTrash', { name, body: {} })).rejects.toMatchObject(twin);
+    await api('removeVolume', { name: present });
+    expect(await api('restoreFromTrash', { name, body: {} })).toMatchObject({ name });
+  });
+
   it('a schedule covers an older label, which the CLI shows in quotes', async () => {
     const { api } = await withOlder('db ', { tier: 'gold ' });
     await api('labelVolume', { name: 'disk', body: { tier: 'gold' } });
