@@ -172,6 +172,13 @@ const formerStateView = (z: Zod) =>
 
 const permanent = (z: Zod) => z.boolean().optional().describe('do not keep the former state in the trash; since 0.8.0');
 
+const minRetentionMs = (z: Zod) =>
+  z
+    .int()
+    .min(1)
+    .optional()
+    .describe('fail with `conflict` unless the trash keeps the former state at least this long; since 0.8.0');
+
 /** The response to a command that can discard data of a volume. */
 const discardView = (z: Zod) =>
   volumeView(z).extend({
@@ -322,6 +329,7 @@ export const volumeOperations = {
         shrink: flag(z, 'allow a smaller size'),
         force: flag(z, 'shrink even if clients are attached'),
         permanent: permanent(z),
+        minRetentionMs: minRetentionMs(z),
       }),
     response: discardView,
   },
@@ -331,7 +339,8 @@ export const volumeOperations = {
       'Roll a volume without clients back to a snapshot; it keeps its name, id and labels, and no data is copied',
     role: 'operator',
     params: nameOnly,
-    body: (z) => z.strictObject({ snapshot: volumeName(z), permanent: permanent(z) }),
+    body: (z) =>
+      z.strictObject({ snapshot: volumeName(z), permanent: permanent(z), minRetentionMs: minRetentionMs(z) }),
     response: discardView,
   },
   renameVolume: {

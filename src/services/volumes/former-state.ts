@@ -15,25 +15,43 @@ import { cleanUpInBackground } from './cleanup.ts';
 import { removeRecord, removeVolume } from './removing.ts';
 import type { VolumeChange } from './volume-change.ts';
 
+interface Terms {
+  readonly permanent?: boolean | undefined;
+  /** The undo that a dialog has promised. */
+  readonly minRetentionMs?: number | undefined;
+}
+
 /** One instance serves all attempts of one request. */
 export class FormerState {
   /** The fields that the response gains. */
   result: { formerState?: FormerStateView; warnings?: string[] } = {};
   private readonly cluster: ClusterAccess;
   private readonly command: 'revert' | 'shrink';
+  private readonly terms: Terms;
   private readonly signal: AbortSignal;
   /** Under any later epoch, a client may have written since the snapshot. */
   private keptEpoch: Epoch | undefined;
   private namesTried = 0;
 
-  constructor(cluster: ClusterAccess, command: 'revert' | 'shrink', signal: AbortSignal) {
+  constructor(cluster: ClusterAccess, command: 'revert' | 'shrink', terms: Terms, signal: AbortSignal) {
     this.cluster = cluster;
     this.command = command;
+    this.terms = terms;
     this.signal = signal;
   }
 
-  isNeededFor({ epoch }: VolumeRecord): boolean {
-    return this.cluster.registry.trash().retentionMs > 0 && epoch !== this.keptEpoch;
+  /** Throws `conflict` if the trash would keep less than the request demands. */
+  isNeededFor(record: VolumeRecord): boolean {
+    if (record.epoch === this.keptEpoch) return false;
+    const { permanent, minRetentionMs = 0 } = this.terms;
+    const retentionMs = permanent ? 0 : this.cluster.registry.trash().retentionMs;
+    if ((doubtOf(record) === null ? retentionMs : 0) < minRetentionMs) {
+      const message = `volume '${record.name}' is unchanged: the trash would not keep its former state long enough`;
+      throw new ArchipelagoError('conflict', message, {
+        hint: `check the retention of the trash, and start the ${this.command} again`,
+      });
+    }
+    return retentionMs > 0;
   }
 
   /** Throws `stale-epoch` if the snapshot has given the volume an owner, so that the caller repeats its attempt. */
@@ -69,7 +87,7 @@ export class FormerState {
   private async snapshotToTrash(change: VolumeChange, name: string): Promise<void> {
     const { cluster, signal } = this;
     const { id } = await change.send('snapshot', { name, volumeName: change.record.name, exporter: cluster.node });
-    const query = { ifExists: false, permanent: false };
+    const query = { ifExists: false, permanent: false, minRetentionMs: this.terms.minRetentionMs };
     const expiresAt = (await removeVolume(cluster, { name: `id:${id}`, query }, signal))?.expiresAt;
     // An admin has turned the trash off meanwhile.
     if (expiresAt === undefined) return;

@@ -64,16 +64,16 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         return takeSnapshot(cluster, origin, name, signal);
       }),
     async resizeVolume(input, { signal }) {
-      const formerState = input.body.permanent ? undefined : new FormerState(cluster, 'shrink', signal);
+      const formerState = new FormerState(cluster, 'shrink', input.body, signal);
       const record = await resizeVolume(cluster, input, signal, formerState);
       // The caller resizes the guest's disk next, which QEMU refuses until the guest's node has the new size.
       const [view] = await Promise.all([viewVolume(cluster, record), settleClientNodes(cluster, record)]);
-      return { ...view, ...formerState?.result };
+      return { ...view, ...formerState.result };
     },
     async revertVolume({ name, body }, { signal }) {
-      const formerState = body.permanent ? undefined : new FormerState(cluster, 'revert', signal);
+      const formerState = new FormerState(cluster, 'revert', body, signal);
       const record = await revertVolume(cluster, name, body.snapshot, signal, formerState);
-      return { ...volumeView(registry, record), ...formerState?.result };
+      return { ...volumeView(registry, record), ...formerState.result };
     },
     renameVolume: (input, { signal }) => renameAndWarn(cluster, input, signal),
     async labelVolume({ name, body }, { signal }) {

@@ -67,6 +67,19 @@ for (const [command, start] of Object.entries(COMMANDS)) {
     expect(await undo(cluster, view)).toBe(7);
   });
 
+  it(`a ${command} fails if the trash would keep less than a dialog has promised`, async () => {
+    const cluster = await newSlowCluster();
+    await write(cluster, 7);
+    const promise = { minRetentionMs: 60_000 };
+    for (const retentionMs of [0, 59_999]) {
+      await cluster.api('setTrashRetention', { body: { retentionMs } });
+      await expect(run(cluster, promise)).rejects.toMatchObject({ code: 'conflict' });
+    }
+    expect([await read(cluster), await trashOf(cluster)]).toEqual([7, []]);
+    await cluster.api('setTrashRetention', { body: { retentionMs: 60_000 } });
+    expect(await run(cluster, promise)).toHaveProperty('formerState');
+  });
+
   it(`a ${command} keeps nothing if it is permanent, or the trash is off`, async () => {
     const cluster = await newSlowCluster();
     expect(await run(cluster, { permanent: true })).not.toHaveProperty('formerState');

@@ -23,16 +23,17 @@ import {
 } from '../../ui.ts';
 import { clientsText, uncountedWarning } from './client-counts.tsx';
 import { NodeField } from './fields.tsx';
+import { discardTerms } from './protecting.tsx';
 import { addressOf, fetchInfo, type Target } from './target.ts';
 
 /** The destinations of the migrations that this tab has requested and that have not ended, by volume id. */
 export const migrations = signal<ReadonlyMap<string, string>>(new Map());
 
 export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
-  const resize = async (size: number, ifSize: number, shrink: boolean, force: boolean) => {
+  const resize = async (size: number, ifSize: number, shrink: boolean, force: boolean, promise = {}) => {
     const { name, clients, unresponsiveNodes, formerState } = await api('resizeVolume', {
       name: await addressOf(volume),
-      body: { size, ifSize, shrink, force },
+      body: { size, ifSize, shrink, force, ...promise },
     });
     const mayHaveClients = clients > 0 || unresponsiveNodes !== undefined;
     const seen = mayHaveClients ? ' Clients see that when they reconnect.' : '';
@@ -47,14 +48,16 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
     if (size >= current.size) return resize(size, current.size, false, false);
     const lost = formatBytes(current.size - size);
     const isAttached = current.clients > 0;
+    const terms = await discardTerms(current);
     confirmAction({
       title: 'Shrink the volume?',
       body: (
         <>
           <p>
-            This destroys the last {lost} of <StrongName text={current.name} />, and leaves {formatBytes(size)}. Shrink
-            its file system first.
+            This {terms.verb} the last {lost} of <StrongName text={current.name} />, and leaves {formatBytes(size)}.
+            Shrink its file system first.
           </p>
+          <p>{terms.undo}</p>
           {isAttached && <p>It has {clientsText(current)}, whose I/O past the end will fail.</p>}
           {uncountedWarning(current)}
         </>
@@ -62,7 +65,7 @@ export function resizeVolume(volume: Target & Pick<VolumeView, 'size'>): void {
       action: 'Shrink',
       danger: true,
       typed: isAttached ? current.name : undefined,
-      run: () => resize(size, current.size, true, isAttached),
+      run: () => resize(size, current.size, true, isAttached, terms.body),
     });
   };
   showDialog(

@@ -16,7 +16,7 @@ import {
   toastWarnings,
 } from '../../ui.ts';
 import { clientName, clientsText, uncountedWarning } from './client-counts.tsx';
-import { ChangedTermsNotice, refuseProtected, removalTerms } from './protecting.tsx';
+import { ChangedTermsNotice, discardTerms, refuseProtected, removalTerms } from './protecting.tsx';
 import { addressOf, fetchFamily, fetchInfo, type Target } from './target.ts';
 
 export const removeVolume = ({ id }: Target) => confirmRemoval(id, false);
@@ -94,12 +94,14 @@ export async function revertToAnySnapshot(volume: Pick<Target, 'id'>): Promise<v
 export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readonly RevertPoint[]): Promise<void> {
   const volume = await fetchInfo(id);
   refuseProtected(volume);
+  const terms = await discardTerms(volume);
   const only = snapshots.length === 1 ? snapshots[0] : undefined;
   const submit = async (values: FormValues) => {
     const snapshot = only ?? snapshots.find((each) => each.id === values['snapshot'])!;
-    const body = { snapshot: await addressOf(snapshot) };
-    const { formerState } = await api('revertVolume', { name: await addressOf(volume), body });
+    const body = { snapshot: await addressOf(snapshot), ...terms.body };
+    const { formerState, warnings } = await api('revertVolume', { name: await addressOf(volume), body });
     toast(`Reverted ${volume.name} to ${snapshot.name}.${formerState ? ' Its former state is in the trash.' : ''}`);
+    toastWarnings(warnings);
   };
   const options: FieldOption[] = snapshots.map(({ id, name, createdAt }) => [
     id,
@@ -108,8 +110,8 @@ export async function revertVolume({ id }: Pick<Target, 'id'>, snapshots: readon
   showDialog(
     <FormDialog title="Revert the volume?" action="Revert" danger onSubmit={submit}>
       <p>
-        This destroys everything that was written to <StrongName text={volume.name} /> after the snapshot, and restores
-        the size that it had then. To keep those writes, take another snapshot first.
+        This {terms.verb} everything that was written to <StrongName text={volume.name} /> after the snapshot, and
+        restores the size that it had then. {terms.undo}
       </p>
       {volume.clients > 0 && <p>It has {clientsText(volume)}. Stop them first.</p>}
       {uncountedWarning(volume)}

@@ -1,7 +1,8 @@
-/** Protection against removal, revert and shrinking, and what the trash means for a removal. */
+/** Protection against removal, revert and shrinking, and what the trash means for each of them. */
 
 import type { ComponentChildren } from 'preact';
 import type { VolumeView } from '../../../../../api/admin.ts';
+import { DOUBT_LABEL } from '../../../../../base/labels.ts';
 import { exactDuration } from '../../../../web/format.ts';
 import { ApiError, api } from '../../api.ts';
 import { Notice, toast, toastResult } from '../../ui.ts';
@@ -51,6 +52,16 @@ export async function removalTerms(subject: ComponentChildren, pronoun: 'its' | 
     query: { minRetentionMs: retentionMs },
     stillHold: async () => (await api('trashStatus')).retentionMs >= retentionMs,
   };
+}
+
+/** What a dialog promises about a revert or a shrink. `body` makes the node hold to that. */
+export async function discardTerms({ labels }: VolumeView) {
+  const { retentionMs } = await api('trashStatus');
+  // A doubtful volume allows no snapshot.
+  if (retentionMs === 0 || DOUBT_LABEL in labels)
+    return { verb: 'destroys', undo: 'It cannot be undone. To keep that data, take a snapshot first.', body: {} };
+  const undo = `The trash keeps the current state as a snapshot for ${exactDuration(retentionMs)}.`;
+  return { verb: 'discards', undo, body: { minRetentionMs: retentionMs } };
 }
 
 export function ChangedTermsNotice() {
