@@ -25,13 +25,13 @@ const contentOf = (index: number) => joined(pattern(1, (128 + 4 * INDEXES.indexO
 const nameOf = (index: number) => ({ generation: GENERATION, index });
 const TRUNCATED = { code: 'io-error', message: expect.stringContaining('is truncated') };
 
-describe.each(['plain', 'encrypted'])('a %s store', (kind) => {
+describe.each(['plain', 'encrypted', 'shared'])('a %s store', (kind) => {
   const master = new MasterKey();
   let directory: string;
   let store: NodeStore;
-  const open = async (sharedDirectory = false) => {
-    const plain = await openFiles(directory, { sharedDirectory });
-    store = kind === 'plain' ? plain : encryptStore(plain, master);
+  const open = async () => {
+    const plain = await openFiles(directory, { sharedDirectory: kind === 'shared' });
+    store = kind === 'encrypted' ? encryptStore(plain, master) : plain;
   };
   const reopen = () => store.close().then(() => open());
   const record = () => {
@@ -133,12 +133,5 @@ describe.each(['plain', 'encrypted'])('a %s store', (kind) => {
     await store.remove('object', [nameOf(0)]);
     await record();
     expect(existsSync(path)).toBe(false);
-  });
-
-  it('records nothing in a shared directory', async () => {
-    await store.close();
-    await open(true);
-    await record();
-    expect(existsSync(lengthsPath(directory, GENERATION))).toBe(false);
   });
 });

@@ -6,7 +6,7 @@
  *    16  for each object, by ascending index: u64 index, u32 length
  *
  * Invariant: no object is ever made shorter than its recorded length. The file is not synced, and one that is missing
- * or torn only disables the check.
+ * or torn only disables the check. In a shared directory, no host may cache sizes or names (`shared-probe.ts`).
  */
 import {
   ArchipelagoError,
@@ -36,7 +36,7 @@ const MAX_WAITING = 4096;
 const CLOSE_MS = 2000;
 const SCAN_BATCH = 256;
 
-type Parts = Pick<FileStoreParts, 'directory' | 'files' | 'dataFiles' | 'clock' | 'log' | 'isShared'>;
+type Parts = Pick<FileStoreParts, 'directory' | 'files' | 'dataFiles' | 'clock' | 'log'>;
 
 export class RecordedLengths implements ObjectLengths {
   private readonly parts: Parts;
@@ -52,8 +52,7 @@ export class RecordedLengths implements ObjectLengths {
   }
 
   record(generation: Generation): void {
-    // A host may have cached the length of a file from before another host truncated it.
-    if (this.parts.isShared || this.waiting === MAX_WAITING) return;
+    if (this.waiting === MAX_WAITING) return;
     this.waiting++;
     this.recording = this.recording
       .then(() => this.write(generation))
