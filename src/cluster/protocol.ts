@@ -436,8 +436,11 @@ export const NODE_METHODS = {
   backupKey: method<{ targetId: string }, string | null>(SMALL_QUERY),
   collectNow: method<None>(QUERY),
   skippedScans: method<None, NonNullable<GcView['skipped']> | null>(SMALL_QUERY),
-  /** Makes the object gateway release the generations that no upload is using, so that GC can examine them. */
-  releaseGenerations: method<None>(SMALL_QUERY),
+  /**
+   * Makes the object gateway release the generations that no upload is using, so that GC can examine them. Returns true
+   * if all its processes have reported to the owner of the object index. Version 0.7.0 returns null.
+   */
+  releaseGenerations: method<None, boolean | null>(SMALL_QUERY),
   /** Returns the latest `limit` entries of each kind in the node's audit log. */
   audit: method<{ limit: number }, Omit<AuditView, 'missing'>>(QUERY),
   /** Returns true once the leader's registry backup has everything committed before the call; false on a follower. */

@@ -483,7 +483,10 @@ export interface GenerationCalls {
     readonly released: readonly Generation[];
   }): Promise<null>;
   /** Immediately releases the data that tombstones from before the call keep for downloads in flight. */
-  giveUpGraves(request: Record<string, never>): Promise<null>;
+  giveUpGraves(request: {
+    /** The gateways of all live nodes have reported their generations since the index had this epoch. */
+    readonly reportedEpoch?: number | undefined;
+  }): Promise<null>;
 }
 
 /** `auto` detects the image format, such as qcow2, from the content. `raw` takes the bytes as they are. */

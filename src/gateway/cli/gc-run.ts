@@ -13,8 +13,7 @@ const isOutage = ({ code }: Pick<ErrorBody, 'code'>) => code === 'unavailable' |
 /** A cycle outlasts an election and the restart of a node, and so does the wait for it. */
 const STATUS_RETRY = { timeoutMs: 30_000, intervalMs: 500, retryOn: isOutage };
 
-const INDEX_WAIT =
-  'waiting for the object index to release deleted objects; after a change of its owner, that takes about a minute';
+const INDEX_WAIT = 'waiting for the object index to release deleted objects';
 
 type FinishedCycle = NonNullable<GcView['last']>;
 

@@ -99,7 +99,7 @@ export class OwnedIndex {
       mapPieces: (request) => this.pieceMaps.add(request),
       layOut: (request) => storeDisk(service, request),
       openGeneration: () => generations.take(),
-      giveUpGraves: () => this.releaseTombstones(),
+      giveUpGraves: ({ reportedEpoch }) => this.releaseTombstones(reportedEpoch === epoch),
       keepGenerations: async ({ generations: needed, released }) => {
         // A gateway that has stalled may have written blocks after their generation was closed.
         if (![...needed, ...released].every(isOpen)) context.onGarbageEvent?.();
@@ -167,8 +167,9 @@ export class OwnedIndex {
     if (records !== undefined) await this.service.hashmaps.removeOrphans(records);
   }
 
-  private async releaseTombstones(): Promise<null> {
+  private async releaseTombstones(haveGatewaysReported: boolean): Promise<null> {
     await this.space.endIdleGenerations();
+    this.generations.endUnreported(haveGatewaysReported);
     const startedMs = this.context.clock.nowMs();
     await this.generations.closeMaps();
     await this.service.tombstones.releaseData(startedMs);

@@ -87,19 +87,19 @@ export class UploadGenerations {
   }
 
   /**
-   * For a full store, which cannot wait a minute: ends the generations of previous owners that no gateway has reported
-   * in time.
+   * For a full store and for `gc run --now`, which cannot wait a minute: ends the generations of previous owners that
+   * no gateway has reported in time. If all gateways `haveReported` to this owner, there is nothing to wait for.
    */
-  endUnreported(): void {
+  endUnreported(haveReported = false): void {
     const nowMs = this.options.clock.nowMs();
     for (const generation of this.inherited)
-      if (nowMs - (this.neededAtMs.get(generation) ?? nowMs) >= REPORTED_MS) this.end(generation);
+      if (haveReported || nowMs - (this.neededAtMs.get(generation) ?? nowMs) >= REPORTED_MS) this.end(generation);
   }
 
   /** Also closes the generations of disk maps, so that no volume can be cloned from an earlier map. */
   async closeMaps(): Promise<void> {
     if (this.inherited.size > 0)
-      throw new ArchipelagoError('unavailable', 'the object index has a new owner', { hint: 'try again in a minute' });
+      throw new ArchipelagoError('unavailable', 'the object index has a new owner', { hint: 'try again in 15 s' });
     for (const generation of this.maps) this.end(generation);
     await this.closeUnneeded();
   }

@@ -109,9 +109,10 @@ export class ObjectGateway {
     });
   }
 
-  /** Resolves when all processes have responded or failed. The blocks of those that failed wait for a later cycle. */
-  async releaseGenerations(): Promise<void> {
-    await Promise.allSettled(this.children.map((child) => child.request('releaseGenerations', {})));
+  /** Returns false if a process has failed to report. Its blocks then wait for a later cycle. */
+  async releaseGenerations(): Promise<boolean> {
+    const outcomes = await Promise.allSettled(this.children.map((child) => child.request('releaseGenerations', {})));
+    return outcomes.every(({ status }) => status === 'fulfilled');
   }
 
   /** Returns null if this node runs no gateway. */

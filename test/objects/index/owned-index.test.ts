@@ -362,9 +362,21 @@ describe('an immediate purge', () => {
     await cluster.run(MAINTENANCE_MS);
     expect(await stateOf(b.owner.handle('giveUpGraves', {}))).toBe('unavailable');
     expect(cluster.keptSnapshots()).toHaveLength(1);
-    await cluster.run(MINUTE_MS);
+    await cluster.run(12_000 - MAINTENANCE_MS);
     await b.owner.handle('giveUpGraves', {});
     expect(cluster.keptSnapshots()).toEqual([]);
+  });
+
+  it('needs no wait once all gateways have reported to the new owner, and spares their uploads', async () => {
+    await remove(await copySnapshot('copy'));
+    const uploading = await a.owner.handle('openGeneration', {});
+    const previous = { reportedEpoch: cluster.record.epoch };
+    cluster.expire(a);
+    await b.owner.own();
+    await b.owner.handle('keepGenerations', { generations: [uploading], released: [] });
+    expect(await stateOf(b.owner.handle('giveUpGraves', previous))).toBe('unavailable');
+    await b.owner.handle('giveUpGraves', { reportedEpoch: cluster.record.epoch });
+    expect([cluster.keptSnapshots(), cluster.record.uploads]).toEqual([[], [uploading]]);
   });
 });
 
