@@ -33,6 +33,10 @@ const gcView = (z: Zod) =>
           .describe('the removals that a scoped cycle collected; absent for a full scan'),
       })
       .nullable(),
+    scopedFailure: z
+      .object({ node: z.string(), finishedAt: timestamp(z), removals: z.number(), error: errorBody(z) })
+      .exactOptional()
+      .describe('the last failure of a scoped cycle, until a later cycle succeeds; from feature level 8'),
     skipped: z
       .object({ scans: z.number(), lastAt: timestamp(z) })
       .exactOptional()

@@ -8,8 +8,10 @@ import { ArchipelagoError } from './errors.ts';
 export const FEATURES = {
   /** A close can depend on a volume's revision and clients, which an active-active Cinder needs. */
   conditionalClose: 8,
-  /** A snapshot records the lengths of its block files in a local store, so that a truncated one is an error. */
+  /** A snapshot records the lengths of its block files in a directory, so that a truncated one is an error. */
   recordedLengths: 8,
+  /** `gc status` and the events show the cause of each failed scoped GC cycle. */
+  scopedGcFailures: 8,
   /** An admin port beyond loopback serves only readers, unless it has TLS or `http.insecure`. */
   clearTextReaders: 8,
   /** Of two concurrent requests that create the same account, the registry refuses the second. */

@@ -482,6 +482,8 @@ export const gcRecord = z.strictObject({
   suspended: z.literal(true).optional(),
   /** Set if a scoped cycle may have left garbage since the last full scan started. */
   hasLeftovers: z.literal(true).optional(),
+  /** The last failure of a scoped cycle. It stays until a later cycle of either kind succeeds. */
+  scopedFailure: z.strictObject({ node, finishedAt: time, removals: counter, error: errorBody }).optional(),
 });
 
 export type GcRecord = Frozen<z.output<typeof gcRecord>>;

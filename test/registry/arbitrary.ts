@@ -127,6 +127,13 @@ export const anyCommand = fc.oneof(
     freedObjects: counter,
     freedBytes: counter,
   }),
+  shape({
+    type: fc.constant('failRemovals'),
+    node: text,
+    finishedAt: text,
+    removals: counter,
+    error: fc.constant({ code: 'corrupt', message: 'a map cannot be read', hint: null }),
+  }),
   shape({ type: fc.constant('requestCollection') }),
   shape({
     type: fc.constant('advanceCollection'),
@@ -388,6 +395,7 @@ const TYPES: [Command['type'], number][] = [
   ['advanceCollection', 3],
   ['finishCollection', 6],
   ['finishRemovals', 3],
+  ['failRemovals', 1],
   ['snapshot', 36],
   ['resize', 12],
   ['clearZeroFrom', 10],
@@ -612,6 +620,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       return { type, id: volume, iops: intent.size - 1, bandwidth: flag ? sizeBytes : null, burstSeconds: null };
     case 'setWriters':
       return { type, id: volume, manyWriters: flag };
+    case 'failRemovals':
+      return { type, node, finishedAt: NOON, removals: 1, error: { code: 'corrupt', message: 'damaged', hint: null } };
     case 'finishRemovals':
       return {
         type,

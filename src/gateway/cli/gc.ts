@@ -38,8 +38,8 @@ export function addGcCommands(program: Command, session: CliSession): void {
     details:
       'Reclaims the space of removed volumes, snapshots and objects, and waits until the cycle ends. Garbage ' +
       'collection also runs automatically, after removals and periodically. The data of deleted objects is kept ' +
-      'for two hours, so that running downloads can finish. Entries in the trash keep their space. After the ' +
-      'object index has changed its owner, --now first waits about a minute, even with --no-wait.',
+      'for two hours, so that running downloads can finish. Entries in the trash keep their space. In the ' +
+      'minute after the object index has changed its owner, --now also fails the uploads of unresponsive gateways.',
     options: [
       new Option('--now', 'also reclaim recently deleted objects; running downloads of them fail'),
       new Option('--no-wait', 'only start the cycle; `gc status` shows its result'),
@@ -193,8 +193,12 @@ function skippedText({ scans, lastAt }: NonNullable<GcView['skipped']>): string 
   return `${plural(scans, 'periodic scan')}, most recently ${displayTime(lastAt)}: nothing had changed`;
 }
 
+function scopedFailureText({ node, finishedAt, removals, error }: NonNullable<GcView['scopedFailure']>): string {
+  return `the cycle after ${plural(removals, 'removal')} at ${node}, ${displayTime(finishedAt)}: ${error.message}`;
+}
+
 function gcReport(view: GcView): string {
-  const { last, skipped, pendingRemovals = 0, cycles, freedBytes, freedObjects } = view;
+  const { last, scopedFailure, skipped, pendingRemovals = 0, cycles, freedBytes, freedObjects } = view;
   const before =
     last === null
       ? 'none yet'
@@ -205,6 +209,7 @@ function gcReport(view: GcView): string {
     ['running', runningText(view)],
     ...(pendingRemovals === 0 ? [] : [['pending', plural(pendingRemovals, 'removal')] as const]),
     ['last', before],
+    ...(scopedFailure === undefined ? [] : [['failed', scopedFailureText(scopedFailure)] as const]),
     ...(skipped === undefined ? [] : [['skipped', skippedText(skipped)] as const]),
     ['total', `${freedText({ freedBytes, freedObjects })} freed by ${plural(cycles, 'cycle')}`],
   ]);

@@ -225,6 +225,7 @@ export const FATES = {
     }],
     last: { ...same('cycle', 'node', 'startedAt', 'finishedAt', 'removals'), ...freed, error },
     totals: { cycles: 'same', ...freed },
+    scopedFailure: { ...same('node', 'finishedAt', 'removals'), error },
   }],
   // The scope may have volumes that the registry lacks.
   removal: ['drop', 'ignore', 'omit', {

@@ -20,7 +20,7 @@ import {
   volumeId,
   volumeRecord,
 } from '../records.ts';
-import { dropRemovalsBefore } from './removals.ts';
+import { dropRemovalsBefore, withoutScopedFailure } from './removals.ts';
 import { addToTotals } from './totals.ts';
 
 export function gcSuspendedError(): ArchipelagoError {
@@ -107,7 +107,7 @@ export const gcCommands = {
       const { node, startedAt } = running;
       if (error === null) dropRemovalsBefore(state, cycle);
       return state.putGc({
-        ...before,
+        ...(error === null ? withoutScopedFailure(before) : before),
         running: null,
         last: { cycle, node, startedAt, finishedAt, freedObjects, freedBytes, error },
         totals: addToTotals(totals, { freedObjects, freedBytes }),

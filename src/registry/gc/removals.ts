@@ -1,12 +1,22 @@
 /** Removal records: the maps that were removed, and whose garbage a scoped GC cycle has yet to delete. */
 
 import { z } from 'zod';
-import { PAST_FEATURES } from '../../base/index.ts';
+import { FEATURES, PAST_FEATURES } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { logEpochOf, logOf } from '../generations.ts';
 import { incarnationOf } from '../incarnations.ts';
 import { checkTime } from '../names.ts';
-import { freed, gcRecord, node, time, type VolumeRecord, volumeId } from '../records.ts';
+import {
+  counter,
+  errorBody,
+  freed,
+  type GcRecord,
+  gcRecord,
+  node,
+  time,
+  type VolumeRecord,
+  volumeId,
+} from '../records.ts';
 import type { State } from '../state.ts';
 import { addToTotals } from './totals.ts';
 
@@ -40,6 +50,10 @@ export function dropRemovalsBefore(state: State, cycle: number): void {
   for (const removal of covered.sort((a, b) => a.id - b.id)) state.dropRemoval(removal);
 }
 
+export function withoutScopedFailure({ scopedFailure: _, ...record }: GcRecord): GcRecord {
+  return record;
+}
+
 export const removalCommands = {
   /**
    * Records the end of a scoped cycle. Such a cycle needs no command to start, and may overlap a full scan. After the
@@ -63,6 +77,7 @@ export const removalCommands = {
       for (const removal of removals) state.dropRemoval(removal);
       const before = outcome === 'failed' ? state.requestGc() : state.gc();
       const { totals, running, wanted } = before;
+      const hasSucceeded = outcome === 'complete' || outcome === 'partial';
       // The removed map may be the damaged one that stopped the last full scan.
       const hasScanFailed = before.last?.error != null && before.last.error.code !== 'cancelled';
       const hasLeftovers = outcome === 'partial' || hasScanFailed || removals.some(({ hasOrphans }) => hasOrphans);
@@ -70,12 +85,23 @@ export const removalCommands = {
       const isNumbered = running === null && wanted <= before.cycle && !hasScanFailed && outcome !== 'cancelled';
       const cycle = before.cycle + 1;
       return state.putGc({
-        ...before,
+        ...(hasSucceeded ? withoutScopedFailure(before) : before),
         ...(isNumbered && { cycle, last: { cycle, ...result, error: null, removals: ids.length } }),
         totals: addToTotals(totals, { freedObjects, freedBytes }),
         ...(hasLeftovers && outcome !== 'cancelled' && { hasLeftovers: true as const }),
       });
     },
     PAST_FEATURES.gcScopes,
+  ),
+
+  /** Records why a scoped cycle has failed. Its removals stay, for another attempt or for `finishRemovals`. */
+  failRemovals: command(
+    { node, finishedAt: time, removals: counter, error: errorBody },
+    gcRecord,
+    (state, { node, finishedAt, removals, error }) => {
+      checkTime(finishedAt);
+      return state.putGc({ ...state.gc(), scopedFailure: { node, finishedAt, removals, error } });
+    },
+    FEATURES.scopedGcFailures,
   ),
 };

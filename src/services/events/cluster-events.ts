@@ -152,6 +152,11 @@ const MAINTENANCE_EVENTS = {
     const message = `${subject} freed ${freedText(freedBytes, freedObjects)}`;
     return { ...event, type: 'gc.finished', message, isRoutine: true };
   },
+  failRemovals: ({ command: { node, removals, error } }) => {
+    const cause = abbreviate(error.message, MAX_ERROR_CHARACTERS);
+    const message = `Garbage collection after ${plural(removals, 'removal')} failed: ${cause}`;
+    return { type: 'gc.failed', message, nodes: [node] };
+  },
   endAdoption: () => ({ type: 'gc.resumed', message: 'Adoption has ended, and garbage collection is enabled again' }),
   beginScrub: ({ value: run, before }) =>
     run === before.scrub.run ? null : { type: 'scrub.started', message: `Scrub ${run} started`, details: { run } },

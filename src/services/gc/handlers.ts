@@ -19,7 +19,7 @@ import { unprotectRecovered } from './unprotecting.ts';
 
 /** How long `collect` waits for its cycle to start. */
 const START_TIMEOUT_MS = 10_000;
-/** A new owner of the object index keeps all tombstones for up to 70 s, until its predecessor's uploads have ended. */
+/** A new owner of the object index waits up to 12 s for the gateways' reports, and one of version 0.7.0 up to 70 s. */
 const NEW_OWNER_RETRY = {
   timeoutMs: 90_000,
   // Only this node's data process leads to the index.
@@ -75,9 +75,13 @@ export function gcHandlers(
 async function releaseDeleted(cluster: ClusterAccess, files: IndexCaller, signal?: AbortSignal): Promise<void> {
   const release = async () => {
     refuseAbandoned(signal);
+    const { registry } = cluster;
+    const epoch = registry.table()?.epoch;
+    const nodes = cluster.members();
     // The blocks of a gateway that does not respond wait for a later cycle.
-    await cluster.atNodes(cluster.members(), 'releaseGenerations', () => ({}));
-    await files('giveUpGraves', {});
+    const reports = await cluster.tryNodes(nodes, 'releaseGenerations', () => ({}));
+    const isComplete = nodes.every((node, place) => reports[place] === true || !registry.node(node)?.alive);
+    await files('giveUpGraves', isComplete ? { reportedEpoch: epoch } : {});
   };
   await cluster.followOwner(() => cluster.barrier(), release, NEW_OWNER_RETRY);
 }
@@ -108,7 +112,7 @@ async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView>
     runningCycle(cluster, leader),
     leader === null ? null : cluster.tryNode(leader, 'skippedScans', {}),
   ]);
-  const { last, totals } = cluster.registry.collection();
+  const { last, totals, scopedFailure } = cluster.registry.collection();
   const pendingRemovals = cluster.registry.removals.size;
   return {
     running: running && {
@@ -125,6 +129,7 @@ async function gcStatus(cluster: ClusterAccess, raft: RaftNode): Promise<GcView>
       freedObjects: progress?.freedObjects ?? 0,
     },
     last: last && withoutUndefined(last),
+    ...(scopedFailure && { scopedFailure }),
     ...(skipped && { skipped }),
     ...(pendingRemovals > 0 && { pendingRemovals }),
     ...(unresponsiveNodes && { unresponsiveNodes }),

@@ -1,6 +1,13 @@
 /** What the workers for full scans and for scoped GC cycles have in common. */
 
-import { ArchipelagoError, type Clock, type LivenessEpoch, type Log } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  abbreviate,
+  type Clock,
+  type ErrorBody,
+  type LivenessEpoch,
+  type Log,
+} from '../../base/index.ts';
 import type { ClusterLinks } from '../../cluster/cluster-links.ts';
 import type { HangWatch } from '../../cluster/leases/hang-watch.ts';
 import type { Propose } from '../../cluster/proposing.ts';
@@ -14,6 +21,9 @@ import type { Caller } from '../../rpc/index.ts';
 export const SOON_MS = 3000;
 /** The time for the checkpoints before a cycle. It is shorter than the timeout of the call. */
 export const CHECKPOINTS_MS = 8000;
+
+/** Keeps the error of a cycle within the size of a registry command. */
+const MAX_MESSAGE_LENGTH = 4000;
 
 export interface GcWorkerOptions {
   readonly node: string;
@@ -29,6 +39,10 @@ export interface GcWorkerOptions {
   readonly jobs: Pick<JobTable, 'add'>;
   readonly clock: Clock;
   readonly log: Log;
+}
+
+export function recordable(error: ErrorBody): ErrorBody {
+  return { ...error, message: abbreviate(error.message, MAX_MESSAGE_LENGTH) };
 }
 
 export function leadershipLost(node: string): ArchipelagoError {

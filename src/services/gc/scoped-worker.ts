@@ -4,11 +4,11 @@
  */
 
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import { ArchipelagoError, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, supports, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { RemovalsResult } from '../../cluster/protocol.ts';
 import type { RegistryChange, Removal } from '../../registry/index.ts';
-import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, SOON_MS } from './options.ts';
+import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, recordable, SOON_MS } from './options.ts';
 
 /** The removals of one cycle. They share its marking, its wait for the registry backup and its command. */
 const MAX_BATCH = 256;
@@ -93,6 +93,7 @@ export class ScopedGcWorker implements LeaderWorker {
     this.seen += seen;
     job.progress = { done: seen, total: null, unit: 'objects' };
     const failure = error === null ? null : (job.signal.reason ?? ArchipelagoError.fromBody(error));
+    if (failure !== null && failure.code !== 'cancelled') await this.recordFailure(removals.length, failure);
     const isRetried = failure?.code === 'unavailable' && ++this.failures < MAX_ATTEMPTS;
     if (failure !== null && (isRetried || !this.tenure?.isActive)) throw failure;
     this.failures = 0;
@@ -109,6 +110,13 @@ export class ScopedGcWorker implements LeaderWorker {
     });
     if (failure !== null) throw failure;
     return { cycle, freedObjects, freedBytes };
+  }
+
+  private async recordFailure(removals: number, failure: ArchipelagoError): Promise<void> {
+    const { node, registry, propose } = this.options;
+    if (!this.tenure?.isActive || !supports(registry.level, 'scopedGcFailures')) return;
+    const error = recordable(failure.toBody());
+    await propose<'failRemovals'>({ type: 'failRemovals', node, finishedAt: this.now(), removals, error });
   }
 
   private async collect(removals: readonly Removal[], { signal }: JobControl): Promise<RemovalsResult> {

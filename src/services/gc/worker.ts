@@ -6,19 +6,12 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { GcView } from '../../api/gc.ts';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
-import {
-  ArchipelagoError,
-  abbreviate,
-  type ErrorBody,
-  hasReason,
-  type LivenessEpoch,
-  type Timer,
-} from '../../base/index.ts';
+import { ArchipelagoError, type ErrorBody, hasReason, type LivenessEpoch, type Timer } from '../../base/index.ts';
 import type { LeaderWorker, Tenure } from '../../cluster/leader-workers.ts';
 import type { GcResult } from '../../cluster/protocol.ts';
 import { repeatUntil } from '../../daemon/tasks.ts';
 import type { GcCycleStart, RegistryChange } from '../../registry/index.ts';
-import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, SOON_MS } from './options.ts';
+import { CHECKPOINTS_MS, type GcWorkerOptions, leadershipLost, recordable, SOON_MS } from './options.ts';
 import { type EventCounts, ScanBaseline } from './scan-baseline.ts';
 
 /** A scan that no client or removal depends on waits this many times as long as the previous scan took. */
@@ -32,8 +25,6 @@ const LOW_SPACE = 0.05;
 const MAX_RETRY_MS = 30_000;
 /** A start of the data process that takes longer counts as the failure of a cycle. */
 const MAX_START_MS = 30_000;
-/** Keeps the error of a cycle within the size of a registry command. */
-const MAX_MESSAGE_LENGTH = 4000;
 
 export class GcWorker implements LeaderWorker {
   readonly name = 'gc';
@@ -228,7 +219,7 @@ export class GcWorker implements LeaderWorker {
       cycle,
       finishedAt: this.now(),
       ...freed,
-      error: error && { ...error, message: abbreviate(error.message, MAX_MESSAGE_LENGTH) },
+      error: error && recordable(error),
     });
   }
 

@@ -273,6 +273,22 @@ it('a removal passes to a full scan if its scoped cycle keeps ending the process
   expect(node.methods).toEqual(['collectRemovals', 'collectRemovals', 'collectRemovals', 'collect']);
 });
 
+it.each([
+  ['unavailable', 'another scoped cycle'],
+  ['corrupt', 'a full scan'],
+] as const)('records the cause of a scoped cycle that fails with %s, until %s succeeds', async (code, _) => {
+  const node = newLeader();
+  const recorded = () => node.story.registry.collection().scopedFailure;
+  const error = { code, message: 'the cause', hint: null };
+  node.remove();
+  await node.pass(4000);
+  await node.end(0, error);
+  await node.pass(4000);
+  expect(recorded()).toMatchObject({ node: 'a', removals: 1, error });
+  await node.end(1);
+  expect(recorded()).toBeUndefined();
+});
+
 it('a removal outlives a leader, and passes to a full scan if its scoped cycle fails', async () => {
   const node = newLeader();
   node.remove();

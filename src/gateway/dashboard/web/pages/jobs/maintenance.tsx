@@ -18,11 +18,12 @@ export function GarbageCollection() {
       Start garbage collection
     </Button>
   );
-  const facts = ({ last, skipped, freedBytes, cycles }: GcView) => (
+  const facts = ({ last, scopedFailure, skipped, freedBytes, cycles }: GcView) => (
     <Facts
       items={[
         ['Last cycle', last === null ? 'None yet' : <Time value={last.finishedAt} />],
         last !== null && ['Result', last.error ? describeError(last.error) : `Freed ${formatBytes(last.freedBytes)}`],
+        scopedFailure !== undefined && ['Failed after a removal', describeError(scopedFailure.error)],
         skipped !== undefined && ['Skipped', `${plural(skipped.scans, 'periodic scan')}, because nothing had changed`],
         cycles > 0 && ['In total', `Freed ${formatBytes(freedBytes)} in ${plural(cycles, 'cycle')}`],
       ]}
