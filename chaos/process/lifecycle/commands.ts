@@ -119,7 +119,7 @@ export async function attempt<Value>(
   const number = site.count('commands');
   subject.history.add(`[${number}] ${description}`);
   try {
-    const value = await request();
+    const value = await site.requests.track(subject, description, request());
     subject.history.add(`[${number}] ok`);
     return value;
   } catch (error) {

@@ -118,7 +118,7 @@ export class Guest {
     const record = (outcome: string) =>
       volume.history.add(`${description}: ${outcome} after ${Math.round(performance.now() - startedMs)} ms`);
     try {
-      await request();
+      await this.operator.site.requests.track(volume, description, request());
       record('ok');
       return true;
     } catch (error) {

@@ -112,6 +112,8 @@ export class Nemesis {
   announced: Announcement | null = null;
   /** The node under a fault. */
   victim: string | null = null;
+  /** When the last fault was lifted, which precedes its victim's recovery. */
+  endedMs = performance.now();
   private readonly cluster: Cluster;
   private readonly prng: Prng;
   /** The rest of the shuffled `DECK`. */
@@ -137,6 +139,7 @@ export class Nemesis {
     this.victim = victim;
     try {
       await FAULTS[name]!(this.scene(name, victim));
+      this.endedMs = performance.now();
       await sleep(AFTERMATH_MS);
       await retryUntil(RECOVERY, () => cluster.ready());
       this.history.add(`*** ${name}: all nodes are ready`);

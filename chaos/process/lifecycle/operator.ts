@@ -7,12 +7,14 @@ import type { Content } from './content.ts';
 import { History } from './history.ts';
 import type { Subject, Volume, VolumeViolation } from './model.ts';
 import { type Announcement, type Nemesis, SPREAD_MS } from './nemesis.ts';
+import type { OpenRequests } from './open-requests.ts';
 import { pick } from './random.ts';
 
 /** What all operators share. */
 export interface Site {
   readonly cluster: Cluster;
   readonly nemesis: Nemesis;
+  readonly requests: OpenRequests;
   /** True if no running activity has overlapped a fault. No command may fail then. */
   readonly isCalm: boolean;
   /** Increments a counter of the result, and returns it. */

@@ -15,6 +15,7 @@ import { audit, verify } from './checks.ts';
 import { command } from './commands.ts';
 import { type Subject, VolumeViolation } from './model.ts';
 import { Nemesis } from './nemesis.ts';
+import { OpenRequests } from './open-requests.ts';
 import { Operator, type Site } from './operator.ts';
 import { pick } from './random.ts';
 import { checkSpace } from './space.ts';
@@ -59,6 +60,7 @@ export async function runLifecycle(options: SoakOptions, { hasDiskCaches = false
 class LifecycleRun implements Site {
   readonly cluster: Cluster;
   readonly nemesis: Nemesis;
+  readonly requests = new OpenRequests();
   isCalm = true;
   private readonly options: SoakOptions;
   private readonly prng: Prng;
@@ -140,9 +142,17 @@ class LifecycleRun implements Site {
     } finally {
       isOver = true;
     }
+    await this.expectNoOpenRequest();
     await working;
     await this.auditAll();
     await this.sampleCacheHits();
+  }
+
+  private async expectNoOpenRequest(): Promise<void> {
+    const { counts, nemesis } = this;
+    for (const violation of await this.requests.expectEnded(nemesis.endedMs)) this.report(violation);
+    const waitedMs = Math.round(performance.now() - nemesis.endedMs);
+    counts['maxOpenAfterFaultMs'] = Math.max(counts['maxOpenAfterFaultMs'] ?? 0, waitedMs);
   }
 
   /** Keeps the highest sum, because the counter of a node restarts with its data process. */

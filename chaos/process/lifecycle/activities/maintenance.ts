@@ -34,7 +34,10 @@ export const maintenanceActivities: Activities = {
   },
   collectGarbage: {
     weight: 2,
-    run: (operator, volume) => underIo(operator, volume, () => command(operator, volume, 'collect', { query: {} })),
+    run(operator, volume) {
+      const query = { now: operator.prng.chance(0.5) };
+      return underIo(operator, volume, () => command(operator, volume, 'collect', { query }));
+    },
   },
   inspect: {
     weight: 1,
