@@ -1,11 +1,12 @@
 /** The real follower between two simulated sites, on their virtual clock. Each test ends with the model's checks. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { checkDisk } from '../../../chaos/sim/model/standby/checks.ts';
 import { catchUp, createSchedule, follow, restart, sync } from '../../../chaos/sim/model/standby/following.ts';
 import { CHUNK_BYTES, SIZES } from '../../../chaos/sim/model/standby/images.ts';
 import { standbyPlanOf, withSites } from '../../../chaos/sim/model/standby/scenario.ts';
 import { type Pair, SCHEDULE, type Site } from '../../../chaos/sim/model/standby/sites.ts';
 import { createAs, write } from '../../../chaos/sim/model/standby/volumes.ts';
+import { NO_DAMAGE } from '../../../src/api/client/snapshot-damage.ts';
 import { LATEST } from '../../../src/backup/target/format.ts';
 import { ArchipelagoError, pause, type VolumeId } from '../../../src/base/index.ts';
 import { standbyMetrics } from '../../../src/services/standby/metrics.ts';
@@ -121,6 +122,25 @@ itFollows('keeps a group at one instant while a new member is copied, and shows 
   await secondary.expectWithin(70, 'progress', () => progressOf(secondary) > 0);
   expect(viewOf(secondary)).toMatchObject({ volumes, behind: { groups: [{ name: 'vm=db', firstCopy: true }] } });
   expect(viewOf(secondary).behind!.groups[0]!.lagSeconds).toBeGreaterThan(20);
+});
+
+itFollows('applies no backup of damaged data, even if the volume has no other, and says why', async (pair) => {
+  const { primary, secondary } = pair;
+  const { volumes } = viewOf(secondary);
+  const damage = { ...NO_DAMAGE, problem: 'block 0 is damaged', damagedBlocks: [0] };
+  const spies = Array.from(primary.cluster.nodes.values(), ({ admin }) => {
+    const request = admin.request as (id: string, input: unknown) => Promise<unknown>;
+    const withDamage: typeof request = async (id, input) => (id === 'snapshotDamage' ? damage : request(id, input));
+    return vi.spyOn(admin, 'request').mockImplementation(withDamage as never);
+  });
+  await write(primary);
+  await createAs(primary, { name: 'new', size: SIZES[0]!, share: 1 });
+  await run(primary);
+  const isRefused = () => JSON.stringify(viewOf(secondary)).includes('was taken of damaged data');
+  await secondary.expectWithin(60, 'the refusal', isRefused);
+  expect(viewOf(secondary)).toMatchObject({ volumes: volumes.map(({ snapshotAt }) => ({ snapshotAt })) });
+  for (const spy of spies) spy.mockRestore();
+  await expectCurrentWithin(120, pair);
 });
 
 itFollows('resumes a first copy after the loss of its leader, with a newer backup', async (pair) => {
