@@ -1,11 +1,8 @@
-/** `volume disconnect`: no write of a disconnected client may overwrite the data of a later client. */
-import { appendFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
-import { join } from 'node:path';
 import { expect } from 'vitest';
 import { NbdClient } from '../../../src/nbd/client.ts';
-import { type Cluster, startCluster } from '../support/cluster.ts';
+import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
+import { serveTcp } from '../support/nbd-tcp.ts';
 
 const BLOCKS = 16;
 const BLOCK_BYTES = 4096;
@@ -13,22 +10,6 @@ const BLOCK_BYTES = 4096;
 interface Client {
   readonly node: string;
   readonly address: string;
-}
-
-/** Restarts a node with an additional NBD listener on TCP, and returns the port. */
-async function serveTcp(cluster: Cluster, node: string): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  const { port } = server.address() as AddressInfo;
-  await new Promise((resolve) => server.close(resolve));
-  await cluster.terminate(node);
-  appendFileSync(
-    join(cluster.directory, node, 'node.toml'),
-    `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`,
-  );
-  await cluster.start(node);
-  await cluster.ready();
-  return port;
 }
 
 function writeAll(client: NbdClient, value: number): Promise<unknown> {
