@@ -46,7 +46,7 @@ requireTools(['qemu-io'])('a truncated block', () => {
     // Only the damage record fails a read of the part that the file still has.
     for (const path of ['snapshots/monday', 'box/copy']) {
       await expect.poll(() => download(path, 4 * MIB), { timeout: 60_000 }).toMatchObject({ status: 206 });
-      await expect.poll(() => download(path, 0), { timeout: 10_000 }).not.toMatchObject({ status: 206 });
+      await expect.poll(() => download(path, 0), { timeout: 10_000 }).toMatchObject({ status: 500 });
     }
 
     const rescued = Buffer.alloc(8 * MIB)
