@@ -66,8 +66,10 @@ export interface VolumeStats extends ClientCounts {
   readonly unfencedBlocks?: number;
   /** The clients at other nodes whose I/O this owner serves. Absent if there are none. */
   readonly forwardedClients?: number;
-  /** Set by the control process while clients of the previous data process may still reconnect. */
+  /** A client without a connection may still reconnect. */
   readonly awaitsClients?: true;
+  /** The process of such a client, if it is known to be running. */
+  readonly awaitedPid?: number;
 }
 
 export interface OwnedVolume {

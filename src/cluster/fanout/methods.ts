@@ -55,7 +55,7 @@ export interface Attachments {
   /** These two order the attachments of a node, also across restarts. */
   readonly livenessEpoch: LivenessEpoch;
   readonly sequence: number;
-  /** The volumes and snapshots that have clients; null if they exceed `MAX_REPORTED_VOLUMES`. */
+  /** The volumes and snapshots that have or await clients; null if they exceed `MAX_REPORTED_VOLUMES`. */
   readonly ids: readonly VolumeId[] | null;
   readonly clients: NonNullable<NodeView['clients']>;
 }

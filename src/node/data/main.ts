@@ -171,7 +171,6 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   saveCompiledModules();
   const peers = new Peers(config.name, net, (link: Link) => volumes.watchLink(link));
   const meter = new IoMeter(systemClock);
-  const hostDirectory = () => new NbdAlias(config).servedDirectory();
   const services = createDataServices({
     config,
     store,
@@ -183,8 +182,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     takeovers,
     bootId: journalBootId(config, bootId),
     hostBootId: bootId,
-    writerPids: new WriterPidFiles({ directory: home.path, hostDirectory, bootId, clusterId: config.clusterId, log }),
-    clientStorage: new ClientFile({ directory: home.path, bootId, clusterId: config.clusterId, log }),
+    ...clientFiles(config, home.path, bootId, log),
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
@@ -192,7 +190,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     links: () => peers.reachable(),
     meter,
   });
-  const { volumes, routes, lease, barrier } = services;
+  const { volumes, clients, routes, lease, barrier } = services;
   net.handle('bulk', routes.withFallback(volumes.sessions));
   const idOf = (name: string) => volumes.catalog.find(name)?.id;
   const unconfirmed = new UnconfirmedNames({ idOf, barrier, clock: systemClock });
@@ -200,6 +198,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const registered = new RegisteredClients({
     directory: names,
     stats: () => volumes.stats(),
+    awaited: () => clients.awaitedVolumes(),
     livenessEpoch: () => data().notices.livenessEpoch,
     clientLimit: maxNbdClients(),
     register: (attachments) => channel.request('registerClients', attachments),
@@ -231,6 +230,12 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     registered,
   };
   return { addresses: net.addresses, store: await store.status(), storeIdentity: config.storeIdentity };
+}
+
+function clientFiles(config: NodeConfig, directory: string, bootId: string, log: Log) {
+  const hostDirectory = () => new NbdAlias(config).servedDirectory();
+  const options = { directory, hostDirectory, bootId, clusterId: config.clusterId, log };
+  return { writerPids: new WriterPidFiles(options), clientStorage: new ClientFile(options) };
 }
 
 function exportRegistry(

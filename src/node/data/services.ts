@@ -263,7 +263,7 @@ export function serviceMethods(
     mergeBlocks: ({ id, blocks }) => data().volumes.mergeBlocks(id, blocks),
     root: ({ id }) => data().volumes.root(id),
     diff: (request) => data().volumes.diff(request),
-    stats: ({ ids }) => data().volumes.stats(ids),
+    stats: ({ ids }) => [...data().volumes.stats(ids), ...data().clients.awaitedClients(ids)],
     load: (query) => ({ ...data().volumes.loads.windows.report(query), ...data().diskCache.sample() }),
     loadHistory: (query) => data().volumes.loads.history.report(query),
     volumeSeries: ({ limit }) => data().volumes.loads.series.scrape(limit),

@@ -24,6 +24,8 @@ const storedClient = z.object({
   addresses: z.array(z.string()),
   /** The number of the volume's disconnect orders that were applied to it. */
   disconnects: z.int(),
+  /** An order has addressed it since its last connection began, so no command waits for it. */
+  isDismissed: z.boolean().optional(),
   /** The wall time at which it lost its last connection; null while it has one. */
   lostMs: z.number().nullable(),
   state: z.object({

@@ -10,7 +10,14 @@ import { type Clock, CoalescedRuns, hostOf, type VolumeId, withTimeout } from '.
 import type { ClientLog, Departure, LoggedConnection, NewConnection } from '../../gateway/nbd/client-exports.ts';
 import { deviceTokenIn, isHostDevice, isMountToken } from '../../gateway/nbd/export-names.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { Client, type ClientCounts, type KnownClients, UNKNOWN_POSITION, VOID_TICKET } from '../../volume/index.ts';
+import {
+  Client,
+  type ClientCounts,
+  type KnownClients,
+  UNKNOWN_POSITION,
+  VOID_TICKET,
+  type VolumeStats,
+} from '../../volume/index.ts';
 import type { ClientStorage, Identity, StoredClient } from './client-file.ts';
 import { isAddressedBy } from './disconnects.ts';
 
@@ -89,6 +96,9 @@ export class ClientTable implements ClientLog, KnownClients {
       const { saved } = entry.client;
       if (saved.ticket !== null && entry.addresses.some((each) => isAddressedBy(disconnected, each, entry.disconnects)))
         Object.assign(saved, { id: this.options.newId(), ticket: VOID_TICKET });
+      // A missed order may have addressed another client.
+      if (entry.addresses.some((each) => isAddressedBy(disconnected, each, disconnected.count - 1)))
+        entry.isDismissed = true;
       entry.disconnects = disconnected.count;
       void this.save();
     }
@@ -115,6 +125,23 @@ export class ClientTable implements ClientLog, KnownClients {
     const refusedClients = attached.filter(({ isRefused }) => isRefused).length;
     const writingClients = attached.filter(({ hasWritten }) => hasWritten).length;
     return { ...(refusedClients > 0 && { refusedClients }), ...(writingClients > 0 && { writingClients }) };
+  }
+
+  /** Returns an entry for each of the volumes to which a running guest will reconnect. */
+  awaitedClients(ids: readonly VolumeId[] = []): VolumeStats[] {
+    return ids.flatMap((id) => {
+      const { identity } = this.entries.get(id)?.find((entry) => this.isAwaited(entry)) ?? {};
+      if (identity?.kind !== 'process') return [];
+      return { id, clients: 0, blocks: null, awaitsClients: true, awaitedPid: identity.pid };
+    });
+  }
+
+  awaitedVolumes(): VolumeId[] {
+    return this.awaitedClients([...this.entries.keys()]).map(({ id }) => id);
+  }
+
+  private isAwaited(entry: Entry): boolean {
+    return entry.connections === 0 && !entry.isDismissed && this.willReconnect(entry);
   }
 
   connect(volume: VolumeId, details: NewConnection): LoggedConnection {
@@ -172,6 +199,7 @@ export class ClientTable implements ClientLog, KnownClients {
   private join(entry: Entry, address: string): Entry {
     entry.addresses = entry.connections++ === 0 ? [address] : [...entry.addresses, address];
     entry.lostMs = null;
+    entry.isDismissed = false;
     void this.save();
     return entry;
   }

@@ -2,13 +2,15 @@
  * Registers a client's volume at the leader before the client is served, so that client counts and in-use checks need
  * to call only the nodes that have clients.
  */
-import { type Clock, CoalescedRuns, type LivenessEpoch, withTimeout } from '../../base/index.ts';
+import { type Clock, CoalescedRuns, type LivenessEpoch, type VolumeId, withTimeout } from '../../base/index.ts';
 import { type Attachments, REGISTER_TIMEOUT_MS } from '../../cluster/fanout/methods.ts';
 import type { Attachment, Device, DeviceDescription, DeviceDirectory, VolumeStats } from '../../volume/index.ts';
 
 export interface RegisteredClientsOptions {
   readonly directory: DeviceDirectory;
   readonly stats: () => readonly VolumeStats[];
+  /** Returns the volumes whose clients have no connection, but may reconnect. */
+  readonly awaited?: () => readonly VolumeId[];
   readonly livenessEpoch: () => LivenessEpoch;
   readonly clientLimit: number;
   readonly register: (attachments: Attachments) => Promise<void>;
@@ -57,12 +59,12 @@ export class RegisteredClients implements DeviceDirectory {
   }
 
   private collect(): Attachments {
-    const { stats, livenessEpoch, clientLimit } = this.options;
+    const { stats, awaited, livenessEpoch, clientLimit } = this.options;
     const used = stats().filter(({ clients }) => clients > 0);
     return {
       livenessEpoch: livenessEpoch(),
       sequence: ++this.sequence,
-      ids: used.map(({ id }) => id),
+      ids: [...new Set([...used.map(({ id }) => id), ...(awaited?.() ?? [])])],
       clients: { attached: used.reduce((sum, { clients }) => sum + clients, 0), limit: clientLimit },
     };
   }

@@ -5,7 +5,7 @@
 import { ArchipelagoError, pause, type VolumeId } from '../../base/index.ts';
 import { type ClusterAccess, RETRY_MS } from '../../cluster/cluster-access.ts';
 import type { NodeRecord, Registry, VolumeRecord } from '../../registry/index.ts';
-import { refuseClients } from '../../volume/index.ts';
+import { refuseClients, type VolumeStats } from '../../volume/index.ts';
 import { type FailedNode, requestStats, type StatsResponses } from './stats.ts';
 
 /** How long an unresponsive node may take to respond, or to lose its lease. */
@@ -26,7 +26,6 @@ export async function refuseInUse(
   const { clock, registry } = cluster;
   const startedMs = clock.nowMs();
   const detachMs = record.kind === 'volume' ? DETACH_MS : 0;
-  const forceHint = command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined;
   const owner = record.owner?.node;
   const history = new FailureHistory(registry, record.id);
   for (; ; await pause(clock, RETRY_MS)) {
@@ -34,9 +33,8 @@ export async function refuseInUse(
     const timeoutMs = Math.min(Math.max(elapsedMs, CALL_MS.least), CALL_MS.most);
     const hadOwner = owner !== undefined && registry.node(owner)?.alive === true;
     const stats = await requestStats(cluster, [record], { needsOwners: true, timeoutMs });
-    const clients = countClients(record, stats);
-    if (clients > 0 && elapsedMs < detachMs) continue;
-    refuseClients(record, clients, forceHint);
+    if (countClients(record, stats) > 0 && elapsedMs < detachMs) continue;
+    refuseKnownClients(record, stats, command);
     history.add(stats.failed, clock.nowMs() - startedMs - elapsedMs >= timeoutMs / 2);
     const undecided = stats.failed.find(({ node, reported }) => registry.node(node)?.alive || reported !== undefined);
     if (undecided !== undefined) {
@@ -55,7 +53,7 @@ export async function refuseInUse(
     if (serving !== undefined) throw unreachableError(record, serving);
     const restarted = history.restartedNode();
     if (restarted !== undefined) throw restartedError(record, restarted);
-    if (!stats.responses.flat().some(({ id, awaitsClients }) => id === record.id && awaitsClients)) return stats;
+    if (findAwaited(record, stats).length === 0) return stats;
     if (elapsedMs >= TIMEOUT_MS || record.hold?.holders.some(({ sticky }) => sticky)) throw awaitedError(record);
   }
 }
@@ -99,6 +97,24 @@ function countClients({ id }: VolumeRecord, { responses }: StatsResponses): numb
   const counts = responses.flat().filter((stats) => stats.id === id);
   const total = counts.reduce((sum, { clients }) => sum + clients, 0);
   return Math.max(total, ...counts.map(({ clients, forwardedClients = 0 }) => clients + forwardedClients));
+}
+
+function refuseKnownClients(record: VolumeRecord, stats: StatsResponses, command: Discard): void {
+  const forceHint = command === 'shrink' ? 'with --force they get errors beyond the new end' : undefined;
+  refuseClients(record, countClients(record, stats), forceHint);
+  const pid = findAwaited(record, stats).find(({ awaitedPid }) => awaitedPid !== undefined)?.awaitedPid;
+  if (pid !== undefined && command !== 'remove') throw runningGuestError(record, pid);
+}
+
+function findAwaited({ id }: VolumeRecord, { responses }: StatsResponses): VolumeStats[] {
+  return responses.flat().filter((stats) => stats.id === id && stats.awaitsClients);
+}
+
+function runningGuestError({ kind, name }: VolumeRecord, pid: number): ArchipelagoError {
+  const message = `a guest of ${kind} '${name}' has lost its connection, but its process ${pid} is still running`;
+  return new ArchipelagoError('in-use', message, {
+    hint: 'an idle guest would reconnect: stop the guest, or run `archipelago volume disconnect`',
+  });
 }
 
 function undecidedError({ kind, name }: VolumeRecord, { node, error }: FailedNode): ArchipelagoError {

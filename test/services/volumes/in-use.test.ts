@@ -1,5 +1,7 @@
 /** A node that does not respond is not taken for a node without clients. */
-import { expect, test } from 'vitest';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { expect, onTestFinished, test } from 'vitest';
 import { silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { ClientNotes } from '../../../src/services/volumes/client-notes.ts';
@@ -22,6 +24,41 @@ async function note({ registry, clock, commit, livenessOf, time }: SlowCluster, 
   notes.update({ ...livenessOf(node), sequence: 1, ids, clients: { attached: ids.length, limit: 10 } });
   await time.pass(1);
 }
+
+/** A guest at n3 has lost its connection, and its process is running. */
+async function withIdleGuest() {
+  const slow = await newSlowCluster();
+  const guest = spawn('sleep', ['600'], { argv0: 'qemu-system-x86_64' });
+  onTestFinished(() => void guest.kill());
+  await once(guest, 'spawn');
+  const peer = { isLocal: true, pid: guest.pid!, address: 'n3/1' };
+  const connection = { peer, certificate: null, exportName: 'id:1', isReadOnly: false, isResumed: false };
+  const { clients } = slow.cluster.nodes.get('n3')!.data.services;
+  clients.connect(DISK, connection).depart({ isVoluntary: false, hasWritten: true });
+  await note(slow, 'n3', clients.awaitedVolumes());
+  return { ...slow, guest };
+}
+
+test('an idle guest without a connection prevents a revert and a shrink at once, until it exits', async () => {
+  const slow = await withIdleGuest();
+  const refusal = { code: 'in-use', message: expect.stringContaining(`process ${slow.guest.pid} is still running`) };
+  await slow.time.pass(60_000);
+  const startedMs = slow.clock.nowMs();
+  await expect(revert(slow)).rejects.toMatchObject(refusal);
+  await expect(slow.resize(1)).rejects.toMatchObject(refusal);
+  expect(slow.clock.nowMs() - startedMs).toBeLessThan(5000);
+  slow.guest.kill();
+  await once(slow.guest, 'exit');
+  expect(await revert(slow)).toMatchObject({ size: 8 * MIB });
+});
+
+test('a disconnect ends the wait for an idle guest, unless it addresses another client', async () => {
+  const slow = await withIdleGuest();
+  await slow.api('disconnectClients', { name: 'disk', body: { client: '192.0.2.1' } });
+  await expect(revert(slow)).rejects.toMatchObject({ code: 'in-use' });
+  await slow.api('disconnectClients', { name: 'disk' });
+  expect(await revert(slow)).toMatchObject({ size: 8 * MIB });
+});
 
 test.each(['timeout', 'unavailable'] as const)(
   'a snapshot stays while a node with a lease gives `%s`',
