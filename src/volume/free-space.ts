@@ -9,7 +9,7 @@
 import { type ArchipelagoError, assert, type Clock, type Timer } from '../base/index.ts';
 import { abandonedError, changes, type VolumeIo } from './device.ts';
 
-const WAIT_MS = 10_000;
+export const FREE_SPACE_WAIT_MS = 10_000;
 /** The interval at which the oldest change is retried as a probe for all. */
 const PROBE_MS = 500;
 
@@ -52,7 +52,7 @@ export class FreeSpaceQueue {
     if (wasProbe) this.probe = null;
     const isRefused = error?.code === 'no-space';
     const nowMs = this.clock.nowMs();
-    if (isRefused && io.spaceDeadlineMs === 0) io.spaceDeadlineMs = nowMs + WAIT_MS;
+    if (isRefused && io.spaceDeadlineMs === 0) io.spaceDeadlineMs = nowMs + FREE_SPACE_WAIT_MS;
     // A waiting part keeps its whole I/O in flight, which would block a drain.
     if (!isRefused || this.ended || (io.part && this.stopped) || nowMs >= io.spaceDeadlineMs) {
       io.spaceDeadlineMs = 0;

@@ -115,11 +115,15 @@ export class Volume {
     return writer !== null && writer.node !== this.context.node && !this.allowsManyWriters;
   }
 
-  /** Sends a request of a local client to the owner's gate. */
-  askGate(request: WriterRequest, timeoutMs = this.context.ioTimeoutMs): Promise<WriterState> {
-    return this.askOwner(timeoutMs, (owner) =>
-      owner instanceof RemoteVolume ? owner.askGate(request) : this.serveGate(request, this.context.node),
-    );
+  /** Sends a request of a local client to the owner's gate. `beforeRetry` may throw to give it up. */
+  askGate(
+    request: WriterRequest,
+    timeoutMs = this.context.ioTimeoutMs,
+    beforeRetry?: () => void,
+  ): Promise<WriterState> {
+    const ask = (owner: ServedVolume | RemoteVolume) =>
+      owner instanceof RemoteVolume ? owner.askGate(request) : this.serveGate(request, this.context.node);
+    return this.askOwner(timeoutMs, ask, beforeRetry);
   }
 
   /** Serves a request of a client of `node`. Call only while this process serves the volume. */
@@ -631,6 +635,7 @@ export class Volume {
   private async askOwner<Result>(
     timeoutMs: number,
     ask: (owner: ServedVolume | RemoteVolume) => Promise<Result>,
+    beforeRetry?: () => void,
   ): Promise<Result> {
     const deadlineMs = this.context.clock.nowMs() + timeoutMs;
     for (;;) {
@@ -648,6 +653,7 @@ export class Volume {
       // A move or the end of a pause raises the signal, but a link that lost the response may not, so also poll.
       if (this.admission.target === target || this.admission.target === null)
         await this.signal.next(Math.min(deadlineMs, this.context.clock.nowMs() + MAX_RETRY_MS));
+      beforeRetry?.();
     }
   }
 }

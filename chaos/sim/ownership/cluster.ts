@@ -15,7 +15,7 @@ import { PageCache } from '../../../src/mapper/index.ts';
 import { decodeResult, encodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, type CommandValues, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { Registry } from '../../../src/registry/registry.ts';
-import type { RegistryPort } from '../../../src/volume/context.ts';
+import type { RegistryPort, VolumeContext } from '../../../src/volume/context.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import type { MergeRateLimiter } from '../../../src/volume/serving/merge.ts';
 import { Volumes } from '../../../src/volume/volumes.ts';
@@ -81,6 +81,7 @@ export class Node {
       log,
       linkTo: (peer) => this.links.get(peer) ?? null,
       ioTimeoutMs: IO_TIMEOUT_MS,
+      ...cluster.options.contextOf?.(name),
     });
     cluster.options.started?.(this);
   }
@@ -98,6 +99,9 @@ export interface ClusterOptions {
   /** Creates the records of a cluster that release 0.1.0 has left. */
   readonly beforeUpgrade?: (cluster: Cluster) => void;
   readonly fence?: Fence;
+  readonly isExact?: boolean;
+  /** Adds to the context of a node's volumes. */
+  readonly contextOf?: (node: string) => Partial<VolumeContext>;
   readonly mergeRateLimiter?: MergeRateLimiter;
   /** Called at each start of a node's processes, before they receive any registry state. */
   readonly started?: (node: Node) => void;
@@ -115,7 +119,7 @@ export class Cluster {
   constructor(names: readonly string[], options: ClusterOptions = {}) {
     this.options = options;
     this.seed = options.seed ?? 1;
-    this.disk = new SimDisk(options.fence);
+    this.disk = new SimDisk(options.fence, options.isExact);
     this.registry.onChange((change) => {
       for (const node of this.nodes) {
         const see = () => {

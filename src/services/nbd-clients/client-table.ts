@@ -60,6 +60,8 @@ export class ClientTable implements ClientLog, KnownClients {
   private readonly options: ClientTableOptions;
   private readonly entries = new Map<VolumeId, Entry[]>();
   private readonly saves = new CoalescedRuns(() => this.options.storage.write(this.collect()));
+  /** Connections that may yet continue a lost one. They are not kept, or the next one would continue them instead. */
+  private readonly undecided = new WeakSet<Entry>();
   private state: 'new' | 'running' | 'stopping' = 'new';
 
   constructor(options: ClientTableOptions) {
@@ -153,8 +155,10 @@ export class ClientTable implements ClientLog, KnownClients {
     const earlier = isConnection
       ? known.findLast((each) => details.isResumed && each.addresses.includes(address))
       : known[0];
-    let entry = this.join(earlier ?? this.create(volume, identity, details), address);
+    let entry = earlier ?? this.create(volume, identity, details);
     let mayContinue = isConnection && earlier === undefined;
+    if (mayContinue) this.undecided.add(entry);
+    this.join(entry, address);
     return {
       get client() {
         return entry.client;
@@ -163,6 +167,7 @@ export class ClientTable implements ClientLog, KnownClients {
       begin: (readsStart) => {
         const lost = mayContinue && !readsStart ? this.lostConnections(volume, identity)[0] : undefined;
         mayContinue = false;
+        if (lost === undefined && this.undecided.delete(entry)) void this.save();
         if (lost === undefined) return;
         this.delete(entry);
         entry = this.join(lost, address);
@@ -211,7 +216,7 @@ export class ClientTable implements ClientLog, KnownClients {
       if (hasClosed) entry.addresses = entry.addresses.filter((each) => each !== address);
       return;
     }
-    if (hasClosed) this.delete(entry);
+    if (hasClosed || this.undecided.has(entry)) this.delete(entry);
     else if (this.state === 'running') entry.lostMs = this.options.clock.wallMs();
     void this.save();
   }
@@ -276,6 +281,7 @@ export class ClientTable implements ClientLog, KnownClients {
   private collect(): StoredClient[] {
     return [...this.entries.values()]
       .flat()
+      .filter((entry) => !this.undecided.has(entry))
       .map(({ client, connections: _, ...entry }) => ({ ...entry, state: { ...client.saved } }));
   }
 }

@@ -6,6 +6,7 @@ import { ArchipelagoError, pause, SECTOR_BYTES, supports, withTimeout } from '..
 import type { Term } from '../../mapper/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { abandonedError, changes, IO_FLUSH, IO_READ, type Sender, VolumeIo } from '../device.ts';
+import { FREE_SPACE_WAIT_MS } from '../free-space.ts';
 import { IoQueue } from '../io-queue.ts';
 import type { Volume } from '../volume.ts';
 import type { ClientConnection, SavedClient, Standing } from './client.ts';
@@ -27,8 +28,8 @@ import {
 
 const GUARD_POLL_MS = 50;
 const CHANGES_POLL_MS = 5;
-/** How long a read waits for the changes of other clients. A full store may hold those for much longer. */
-const CHANGES_TIMEOUT_MS = 5000;
+/** How long a read waits for the changes of other clients. A crashed guest's may still be waiting for free space. */
+const CHANGES_TIMEOUT_MS = FREE_SPACE_WAIT_MS + 5000;
 /** How long a handshake or a report waits for the owner. */
 const OBSERVE_TIMEOUT_MS = 1000;
 
@@ -193,7 +194,10 @@ export class ClientRequests implements Sender {
   /** The term stands still while a volume has many writers, so afterwards the first of them to write may stay. */
   private async joinWriters(): Promise<void> {
     const { sharings } = this.volume;
-    const ticket = this.isRuleEnabled ? termOf((await this.ask('ticket')).writer) : null;
+    const state = this.isRuleEnabled ? await this.ask('ticket') : null;
+    // This node's record may be outdated, and a new ticket would let an outdated client displace the only writer.
+    if (state?.isExempt === false) return;
+    const ticket = state && termOf(state.writer);
     Object.assign(this.saved, { ticket, mark: 'shared', hasWritten: true } satisfies Partial<SavedClient>);
     this.connection.client.sharing = sharings;
     void this.connection.save();
@@ -312,7 +316,8 @@ export class ClientRequests implements Sender {
 
   private ask(action: WriterRequest['action'], timeoutMs?: number): Promise<WriterState> {
     const { id, ticket } = this.saved;
-    return this.volume.askGate({ action, id, ticket }, timeoutMs);
+    const beforeRetry = action === 'claim' ? () => this.expectWaitingChanges() : undefined;
+    return this.volume.askGate({ action, id, ticket }, timeoutMs, beforeRetry);
   }
 
   private async observeBriefly(): Promise<WriterState | null> {
