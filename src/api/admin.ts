@@ -36,6 +36,7 @@ import { ioLimitOperations } from './volumes/io-limits.ts';
 import { trashOperations } from './volumes/trash.ts';
 import { usageOperations } from './volumes/usage.ts';
 import { lockOperations, transferOperations, volumeOperations } from './volumes/volumes.ts';
+import { writerOperations } from './volumes/writers.ts';
 
 export type * from './accounts.ts';
 export type * from './cluster.ts';
@@ -58,6 +59,7 @@ export const OPERATIONS = {
   ...lockOperations,
   ...groupSnapshotOperations,
   ...ioLimitOperations,
+  ...writerOperations,
   ...transferOperations,
   ...backupSessionOperations,
   ...restoreSessionOperations,

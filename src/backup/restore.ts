@@ -13,7 +13,13 @@ import { damageWarnings, refuseSourceDamage } from './source-damage.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
 import { requireManifest } from './volumes/reading.ts';
 import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
-import { type ChosenSettings, checkCoverage, chooseSettings, type SettingsRequest } from './volumes/settings.ts';
+import {
+  type ChosenSettings,
+  checkCoverage,
+  checkWriters,
+  chooseSettings,
+  type SettingsRequest,
+} from './volumes/settings.ts';
 
 interface RestoreOptions extends SettingsRequest {
   /** Takes names that are reserved for the clients of renamed volumes. */
@@ -116,11 +122,13 @@ async function fillAndPublish(members: readonly OpenGroupMember[], options: Rest
   }
   for (const { hidden } of members) await hidden.complete();
   const views = await publish(members, context);
-  const results = members.map(async ({ header, lostRanges, omitted, warnings }, place): Promise<RestoredVolume> => {
-    const view = views[place]!;
-    warnings.push(...(await checkCoverage(view, context)));
-    return Object.assign(view, { backup: header.id, lostRanges, omitted, warnings });
-  });
+  const results = members.map(
+    async ({ header, lostRanges, omitted, warnings, settings }, place): Promise<RestoredVolume> => {
+      const view = views[place]!;
+      warnings.push(...checkWriters(settings, view), ...(await checkCoverage(view, context)));
+      return Object.assign(view, { backup: header.id, lostRanges, omitted, warnings });
+    },
+  );
   return Promise.all(results);
 }
 

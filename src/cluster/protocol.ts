@@ -3,7 +3,7 @@
  * JSON, so they contain no bytes and no `undefined`.
  */
 
-import type { AuditView, ClusterView, HealthView, MembersView } from '../api/admin.ts';
+import type { AuditView, ClientView, ClusterView, HealthView, MembersView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { GcView } from '../api/gc.ts';
 import type { NodeProbes } from '../api/probes.ts';
@@ -145,6 +145,15 @@ export interface NodeStatus extends MemberStatus {
   readonly nbdTls?: true;
   readonly store: ClusterView['store'];
 }
+
+export interface ClientsQuery extends ById {
+  readonly name: string;
+  readonly attachedAs?: string | undefined;
+  /** Requests `ClientDetails` instead of addresses. Version 0.7.0 ignores it. */
+  readonly withDetails?: true;
+}
+
+export type ClientDetails = Omit<ClientView, 'node' | 'host'>;
 
 export interface DataProbes
   extends Pick<
@@ -354,9 +363,7 @@ export const FORWARDED_METHODS = {
   /** Covers open volumes only. */
   stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
   /** Returns the addresses of this node's clients of a volume or snapshot. `attachedAs` selects those of one name. */
-  clients: method<ById & { name: string; attachedAs?: string | undefined }, string[]>({
-    ...QUERY,
-  }),
+  clients: method<ClientsQuery, (string | ClientDetails)[]>(QUERY),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs }),
   indexProgress: method<None, IndexProgress | null>(QUERY),

@@ -127,8 +127,17 @@ const hasKeyFields = ({ keys, requestIds, signOuts, addedByTenant, sso, suspensi
 
 const hasPeopleFields = ({ sso, hiddenShares }: User) => (sso?.profile ?? hiddenShares) !== undefined;
 
+function setsManyWriters(command: Command): boolean {
+  if (command.type === 'create') return command.manyWriters === true;
+  if (command.type === 'publishVolumes') return command.members.some(({ manyWriters }) => manyWriters);
+  if (command.type === 'promoteReplica') return command.volume.manyWriters === true;
+  const isReplica = command.type === 'recordReplica' || command.type === 'checkpointReplica';
+  return isReplica && command.replica.settings.manyWriters === true;
+}
+
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
+  if (setsManyWriters(command)) return FEATURES.oneWriter;
   if (hasBasis(command)) return Math.max(PAST_FEATURES.basis, COMMANDS[command.type].level);
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return PAST_FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))

@@ -144,6 +144,7 @@ export const replica = z.strictObject({
     access: z.array(accessGrant),
     createdAt: time,
     restoredFrom: restoredFrom.nullable(),
+    manyWriters: z.literal(true).optional(),
   }),
   /** A `partial` one has the data of its backup only below this offset. `dataBytes` is the amount of that data. */
   copied: z.strictObject({ offsetBytes: counter, dataBytes: counter }).optional(),

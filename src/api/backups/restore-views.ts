@@ -9,7 +9,7 @@ export const restoreOptions = (z: Zod) => ({
   account: accountName(z).optional().describe('default: none'),
   force: forceName(z),
   acceptLoss: flag(z, 'restore damaged and missing chunks as zeros'),
-  withSettings: flag(z, 'apply the labels, I/O limits and protection'),
+  withSettings: flag(z, 'apply the labels, I/O limits, protection and the setting of writers'),
   withAccess: flag(z, 'apply the access grants'),
 });
 
@@ -25,7 +25,7 @@ export const restoredVolume = (z: Zod) =>
     backup: backupId(z),
     lostRanges: lostRanges(z),
     omitted: z
-      .array(z.enum(['account', 'labels', 'limits', 'protection', 'grants']))
+      .array(z.enum(['account', 'labels', 'limits', 'protection', 'writers', 'grants']))
       .describe('the recorded settings that were not applied, or not all'),
     warnings: z.array(z.string()),
   });

@@ -21,6 +21,7 @@ export const volumeSettings = (z: Zod) =>
     accountId: z.string().nullable().describe('the tenant that had the account name; null if none is recorded'),
     limits: z.object({ iops: z.int().min(0), bandwidth: z.int().min(0), burstSeconds: z.int().min(0) }).nullable(),
     protected: z.boolean(),
+    manyWriters: z.literal(true).optional().describe('only if several clients may write; since 0.8.0'),
     access: z.array(z.object({ client: z.string(), readOnly: z.boolean(), snapshots: z.boolean() })),
     ancestorIds: z.array(recordId(z)).describe('the origin, its origin, and so on; they may have been removed'),
     image: z.string().nullable().describe('the object from which the oldest ancestor was cloned'),

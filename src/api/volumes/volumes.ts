@@ -54,6 +54,7 @@ export const volumeView = (z: Zod) =>
     createdAt: timestamp(z),
     labels: z.record(z.string(), z.string()),
     protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),
+    manyWriters: z.literal(true).optional().describe('only while several clients may write; since 0.8.0'),
     replaced: replacement(z),
     unresponsiveNodes: z
       .array(z.string())
@@ -95,6 +96,13 @@ const clientView = (z: Zod) =>
     node: z.string().describe('the node to which the client is attached'),
     address: z.string().describe('HOST:PORT; for a client on a Unix socket, the node and a number'),
     host: z.string().exactOptional().describe("the client's IP address or, on a Unix socket, the host of the node"),
+    standing: z
+      .enum(['writer', 'refused', 'outdated'])
+      .exactOptional()
+      .describe('`outdated`: another client has written since, so its next change fails; absent for any other client'),
+    pid: z.number().exactOptional().describe("only if the node can identify the client's process"),
+    isDevice: z.boolean().exactOptional().describe('a device of `volume map`; absent at a node before 0.8.0'),
+    readOnly: z.boolean().exactOptional().describe('its export is read-only; absent at a node before 0.8.0'),
   });
 
 export type HoldView = Infer<typeof holdView>;
@@ -140,6 +148,10 @@ const volumeInfoView = (z: Zod) =>
       .optional()
       .describe('only while the owner fences a previous one: an upper bound of the data that is left'),
   });
+
+export const WRITER_SETTINGS = ['one', 'many'] as const;
+export type WriterSetting = (typeof WRITER_SETTINGS)[number];
+export const writerSetting = (z: Zod) => z.enum(WRITER_SETTINGS);
 
 export const nameOnly = (z: Zod) => z.strictObject({ name: volumeName(z) });
 
@@ -216,6 +228,7 @@ export const volumeOperations = {
         blockSize: blockSize(z).optional(),
         labels: labelMap(z, labelValue(z)).optional(),
         account: accountName(z).optional().describe("the account that may read the volume's snapshots as objects"),
+        writers: writerSetting(z).optional().describe('default: `one`; `many` needs feature level 8; since 0.8.0'),
       }),
     response: volumeView,
   },

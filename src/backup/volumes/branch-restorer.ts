@@ -12,6 +12,7 @@ import { type HiddenVolume, type KnownContent, withHiddenVolume } from './hidden
 import { type Branch, firstOf, itemsOf } from './lineage.ts';
 import { isPending, markFailed, type PlannedItem, type RestorePlan } from './plan.ts';
 import { requireManifest, sampleOf } from './reading.ts';
+import { checkWriters } from './settings.ts';
 
 export const PARALLEL_BRANCHES = 4;
 /** The number of descendants from which a removed origin is derived. */
@@ -178,8 +179,9 @@ export class BranchRestorer {
   private async publish(finished: ReadonlyMap<PlannedItem, string>): Promise<void> {
     for (const batch of batchesOf([...finished], PUBLISHED_AT_ONCE)) {
       const members = batch.map(([item, id]) => this.publicationOf(item, id));
-      await this.context.client.request('publishRestore', { body: { members } });
-      for (const [item, id] of batch) {
+      const views = await this.context.client.request('publishRestore', { body: { members } });
+      for (const [place, [item, id]] of batch.entries()) {
+        item.result.warnings.push(...checkWriters(item.description, views[place]!));
         item.localId = id;
         Object.assign(item.result, { state: 'restored', id, newHandle: handleOf(this.localCluster, id) });
       }

@@ -23,5 +23,17 @@ export const wasUnused = (volume: VolumeDescription, header: Header, all: readon
   hasNoSettings(volume) &&
   all.every(({ ancestorIds }) => ancestorIds[0] !== volume.id);
 
-const hasNoSettings = ({ kind, labels, limits, access, ancestorIds, protected: isProtected }: VolumeDescription) =>
-  kind === 'volume' && !limits && !isProtected && Object.keys(labels).length + access.length + ancestorIds.length === 0;
+const hasNoSettings = ({
+  kind,
+  labels,
+  limits,
+  access,
+  ancestorIds,
+  protected: isProtected,
+  manyWriters,
+}: VolumeDescription) =>
+  kind === 'volume' &&
+  !limits &&
+  !isProtected &&
+  !manyWriters &&
+  Object.keys(labels).length + access.length + ancestorIds.length === 0;

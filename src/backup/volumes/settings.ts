@@ -1,7 +1,7 @@
 /** The settings of a volume that is restored by itself. It gets only those that the request asks for. */
 import type { Publication } from '../../api/backups/restore-sessions.ts';
 import type { RestoredVolume } from '../../api/backups/restore-views.ts';
-import type { VolumeRow } from '../../api/volumes/volumes.ts';
+import type { VolumeRow, VolumeView } from '../../api/volumes/volumes.ts';
 import { ACCOUNT_LABEL, GANETI_LABEL, labelPolicy } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
 import type { Header } from '../manifest.ts';
@@ -11,7 +11,7 @@ import { filterLabels, isBinding, restorableLabels } from './labels.ts';
 
 export interface SettingsRequest {
   readonly account?: string | undefined;
-  /** Applies the labels, I/O limits and protection. */
+  /** Applies the labels, I/O limits, protection and the setting of writers. */
   readonly withSettings?: boolean | undefined;
   /** Applies the access grants. */
   readonly withAccess?: boolean | undefined;
@@ -51,6 +51,7 @@ export async function chooseSettings(
     labels: lacking.length > 0 && `its labels ${lacking.join(', ')} (${labelHint})`,
     limits: !withSettings && old.limits && 'its I/O limits (--with-settings)',
     protection: !withSettings && old.protected && 'its protection (--with-settings)',
+    writers: !withSettings && old.manyWriters && 'its setting for many writers (--with-settings)',
     grants: !withAccess && old.access.length > 0 && 'its access grants (--with-access)',
   }).filter(([, text]) => text);
   const warnings: string[] = [];
@@ -67,6 +68,7 @@ export async function chooseSettings(
     accountId: null,
     limits: withSettings ? old.limits : null,
     protected: withSettings && old.protected,
+    ...(withSettings && old.manyWriters && { manyWriters: old.manyWriters }),
     access,
     createdAt: new Date(clock.wallMs()).toISOString(),
     restoredFrom: isReplacement ? { clusterId: header.clusterId, id: old.id, backup: header.id } : null,
@@ -85,6 +87,14 @@ async function checkOriginal(clusterId: string, id: string, name: string, { clie
   return [
     `definitions, devices and claims with id:${id} still lead to the original of '${name}', ` +
       `which is now '${original.name}'; update them`,
+  ];
+}
+
+/** Returns a warning if a cluster below feature level 8 has dropped the setting. */
+export function checkWriters(wanted: Pick<Publication, 'manyWriters'>, { name, manyWriters }: VolumeView): string[] {
+  if (!wanted.manyWriters || manyWriters) return [];
+  return [
+    `this cluster cannot record that '${name}' has many writers; name it in \`cluster upgrade --finish --many-writers\``,
   ];
 }
 

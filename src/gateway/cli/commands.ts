@@ -35,6 +35,7 @@ export const COMMAND_MODULES: readonly CommandModule[] = [
   inVolume('import export', async () => (await import('./transfer/commands.ts')).addTransferCommands),
   inVolume('snapshot-group', async () => (await import('./volumes/snapshot-group.ts')).addSnapshotGroupCommand),
   inVolume('limit', async () => (await import('./volumes/io-limits.ts')).addLimitCommand),
+  inVolume('writers', async () => (await import('./volumes/writers.ts')).addWritersCommand),
   inVolume('protect unprotect snapshot', async () => (await import('./volumes/trash.ts')).addProtectCommands),
   inVolume('du', async () => (await import('./volumes/usage.ts')).addUsageCommand),
   inVolume('diff', async () => (await import('./volumes/diff.ts')).addDiffCommand),

@@ -17,7 +17,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     'Inspect:': ['ls', 'info', 'du'],
     'Change:': ['resize', 'rename', 'label', 'limit', 'protect', 'unprotect'],
     'Snapshot and roll back:': ['snapshot', 'snapshot-group', 'revert', 'diff'],
-    'Attach clients:': ['uri', 'map', 'unmap', 'mapped', 'disconnect'],
+    'Attach clients:': ['uri', 'map', 'unmap', 'mapped', 'writers', 'disconnect'],
     'Move and lock:': ['migrate', 'open', 'close', 'lock', 'unlock'],
     'Verify and recover:': ['check', 'hash', 'accept'],
   },

@@ -73,6 +73,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['origin', quotePadded(volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING))],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [clientCount(volume), ...(volume.attached ?? []).map(clientText)].join(', ')],
+    ...writerRows(volume),
     ...(volume.formerNames ?? []).map((former) => ['former name', formerNameText(former)] as const),
     ...(volume.unresponsiveNodes ? [['unknown', uncountedText(volume.unresponsiveNodes)] as const] : []),
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
@@ -116,6 +117,21 @@ export function disconnectLine({ name, clients, unresponsiveNodes }: Output<'dis
 function clientText({ node, address, host }: ClientView): string {
   if (!address.startsWith(`${node}/`)) return `${address} at ${node}`;
   return host !== undefined && process.stdout.isTTY ? `${visible(host)} (Unix socket ${address})` : address;
+}
+
+function writerRows({ manyWriters, attached = [] }: VolumeView & Partial<VolumeInfoView>): [string, string][] {
+  const listOf = (wanted: ClientView['standing']) =>
+    attached
+      .filter(({ standing }) => standing === wanted)
+      .map((client) => clientText(client) + processText(client))
+      .join(', ');
+  const [writer, refused] = [listOf('writer'), listOf('refused')];
+  const rows: [string, string][] = [manyWriters ? ['writers', 'many'] : ['writer', writer], ['refused', refused]];
+  return rows.filter(([, text]) => text !== '');
+}
+
+function processText({ isDevice, pid }: ClientView): string {
+  return isDevice ? ' (mapped device)' : pid === undefined ? '' : ` (process ${pid})`;
 }
 
 function openModeText({ mode, nodes, sticky, fenced }: HoldView): string {

@@ -42,6 +42,7 @@ import { loadHandlers } from '../../services/volumes/load.ts';
 import { lockHandlers } from '../../services/volumes/locks.ts';
 import { checkNewName } from '../../services/volumes/new-names.ts';
 import { publishingHandlers } from '../../services/volumes/publishing.ts';
+import { writerHandlers } from '../../services/volumes/writers.ts';
 
 export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcHandlerOptions, ScheduleOptions {
   readonly raft: ClusterOptions['raft'];
@@ -64,6 +65,7 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...volumeListHandlers(cluster, load.clusterLoad),
     ...groupSnapshotHandlers(cluster),
     ...ioLimitHandlers(cluster),
+    ...writerHandlers(cluster),
     diffVolume: diffHandler(cluster, options.request),
     snapshotDamage: async ({ name }) => snapshotDamage(cluster.registry, options.request, await cluster.find(name)),
     beginImport: ({ body }) => checkNewName(cluster, body).then(() => imports.begin(body)),

@@ -48,7 +48,7 @@ export const FATES = {
         copied: same('offsetBytes', 'dataBytes'),
         // The next run of the followed cluster replaces them.
         settings: {
-          ...same('name', 'labels', 'accountId', 'protected', 'createdAt'),
+          ...same('name', 'labels', 'accountId', 'protected', 'createdAt', 'manyWriters'),
           limits: same('iops', 'bandwidth', 'burstSeconds'),
           access: same('client', 'readOnly', 'snapshots'),
           restoredFrom: same('clusterId', 'id', 'backup'),
@@ -58,7 +58,7 @@ export const FATES = {
       labels: ['keep', 'merge', 'restore'],
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
-      manyWriters: ['keep', 'merge', 'omit'],
+      manyWriters: ['keep', 'merge', 'restore'],
       // In a new cluster, no stored definition has the id of the restored volume.
       replaced: ['keep', 'merge', 'omit', same('successor', 'replacedAt', 'backup')],
       // The grants of a volume that the registry lacked could not be revoked since the recovery.

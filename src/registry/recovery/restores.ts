@@ -56,6 +56,8 @@ export const publication = z.strictObject({
   lostAt: time.nullable(),
   /** From level 7. */
   restoredState: restoredState.optional(),
+  /** From level 8. */
+  manyWriters: volumeRecord.shape.manyWriters,
 });
 
 type Publication = Frozen<z.output<typeof publication>>;
@@ -129,7 +131,7 @@ export const restoreCommands = {
 function createFrom(state: State, fields: StagingSource & { name: string; createdAt: string }, term: number) {
   if ('snapshotId' in fields) return volumeCommands.clone.execute(state, { ...fields, sizeBytes: null }, term);
   if ('root' in fields) return objectIndexCommands.cloneFile.execute(state, { ...fields, account: '' }, term);
-  return volumeCommands.create.execute(state, { ...fields, labels: {}, importer: null }, term);
+  return volumeCommands.create.execute(state, { ...fields, labels: {}, importer: null, manyWriters: undefined }, term);
 }
 
 function checkPublication(state: State, member: Publication): void {
@@ -172,6 +174,7 @@ export function applySettings(state: State, member: Publication): VolumeRecord {
     ...(isVolume && limits !== null && limits.iops + limits.bandwidth > 0 && { limits }),
     ...(access.length > 0 && { access }),
     ...(member.protected && { protected: true }),
+    ...(isVolume && member.manyWriters && { manyWriters: true }),
     ...(restoredFrom !== null && { restoredFrom }),
     ...(member.restoredState && { restoredState: member.restoredState }),
   };

@@ -228,13 +228,19 @@ export const standbyCommands = {
       for (const name of names) checkNew(state, name);
       checkVolumeLabels(state.level, labels);
       checkTime(createdAt);
-      return records.map(({ id: snapshotId }, place) => {
+      return records.map(({ id: snapshotId, replica: { settings } }, place) => {
         const clone = volumeCommands.clone.execute(
           state,
           { snapshotId, name: names[place]!, sizeBytes: null, createdAt },
           term,
         );
-        return state.putVolume({ ...volumeOf(state, clone.id), record: { ...clone, labels: sortedLabels(labels) } }).id;
+        // The guests of a drill share the disks that the real ones share.
+        const record = {
+          ...clone,
+          labels: sortedLabels(labels),
+          ...(settings.manyWriters && { manyWriters: settings.manyWriters }),
+        };
+        return state.putVolume({ ...volumeOf(state, clone.id), record }).id;
       });
     },
     PAST_FEATURES.standby,

@@ -72,9 +72,11 @@ export const volumeCommands = {
        */
       importer: z.strictObject({ node, livenessEpoch }).nullable(),
       createdAt: time,
+      /** From level 8. */
+      manyWriters: volumeRecord.shape.manyWriters,
     },
     volumeRecord,
-    (state, { name, sizeBytes, blockSizeBytes, labels, importer, createdAt }) => {
+    (state, { name, sizeBytes, blockSizeBytes, labels, importer, createdAt, manyWriters }) => {
       checkBlockSize(blockSizeBytes);
       checkSize(sizeBytes, blockSizeBytes);
       checkVolumeLabels(state.level, labels);
@@ -94,6 +96,7 @@ export const volumeCommands = {
         createdAt,
         ...scopeOfNewVolume(state),
         ...markOfNewVolume(state.level, labels),
+        ...(manyWriters && { manyWriters }),
       });
     },
   ),
@@ -317,6 +320,7 @@ type NewVolume = Pick<
   VolumeRecord,
   'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
 > &
+  Pick<VolumeRecord, 'manyWriters'> &
   Lineage;
 type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds' | 'gcScope' | 'neverHadAccount'>;
 

@@ -13,6 +13,7 @@ export function settingsOf(registry: Registry, record: VolumeRecord): VolumeSett
     accountId: registry.account(record.labels[ACCOUNT_LABEL] ?? '')?.accountId ?? null,
     limits,
     protected: record.protected === true,
+    ...(record.manyWriters && { manyWriters: true }),
     access: [...access],
     ancestorIds: originId === null ? [] : [originId, ...ancestorIds].map(String),
     image,

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, type VolumeId } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
@@ -113,13 +113,23 @@ async function publish(
 ) {
   await cluster.barrier();
   for (const member of body.members) await continueLineage(cluster, member);
+  // A backup of a newer cluster must be restorable. The client warns of the missing setting.
+  const hasWriterSetting = supports(cluster.registry.level, 'oneWriter');
   const all = await Promise.all(
-    body.members.map(async ({ id: text, hasLoss, snapshotAt, lineage: _, predecessors: __, ...member }) => {
-      const id = Number(text) as VolumeId;
-      const isForeign = member.restoredFrom && member.restoredFrom.clusterId !== clusterId;
-      const restoredState = isForeign && snapshotAt && (await takeRestoredState(cluster, id, snapshotAt));
-      return { ...member, id, lostAt: hasLoss ? cluster.now() : null, ...(restoredState && { restoredState }) };
-    }),
+    body.members.map(
+      async ({ id: text, hasLoss, snapshotAt, lineage: _, predecessors: __, manyWriters, ...member }) => {
+        const id = Number(text) as VolumeId;
+        const isForeign = member.restoredFrom && member.restoredFrom.clusterId !== clusterId;
+        const restoredState = isForeign && snapshotAt && (await takeRestoredState(cluster, id, snapshotAt));
+        return {
+          ...member,
+          id,
+          lostAt: hasLoss ? cluster.now() : null,
+          ...(restoredState && { restoredState }),
+          ...(manyWriters && hasWriterSetting && { manyWriters }),
+        };
+      },
+    ),
   );
   const sessions = all.map(({ id }) => {
     const record = cluster.registry.byId(id);

@@ -16,10 +16,17 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, pause, SerialQueue } from '../../base/index.ts';
+import { ArchipelagoError, pause, SerialQueue, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
-import { doubtOf, partialsOf, type ReplicaRecord, replicasOf, type Standby } from '../../registry/index.ts';
+import {
+  type Command,
+  doubtOf,
+  partialsOf,
+  type ReplicaRecord,
+  replicasOf,
+  type Standby,
+} from '../../registry/index.ts';
 import type { Caller, Handlers } from '../../rpc/index.ts';
 import type { ChangeSignal } from '../../volume/index.ts';
 import { recordLineage } from '../backups/lineage.ts';
@@ -135,7 +142,7 @@ export class FollowerHost {
           ({ availableBytes }) => availableBytes,
           () => null,
         ),
-      propose: (command) => cluster.propose(command).then(progressed),
+      propose: (command) => cluster.propose(fitToLevel(command, cluster.registry.level)).then(progressed),
       findRelatives: (query) => findRelatives(cluster, clusterId, query),
       recordLineage: ({ id, lineage }) => recordLineage(cluster, id, lineage),
       findSuccessors: () => findSuccessors(cluster.registry, this.standby),
@@ -217,6 +224,14 @@ export class FollowerHost {
       await cluster.propose({ type: 'reportBacklog', ...fields, backlog });
     else if (hasNews) await cluster.propose({ type: 'reportStandby', ...fields });
   }
+}
+
+/** The followed cluster may have a higher level. Once this one has it too, the next run supplies the setting. */
+function fitToLevel<Of extends Command>(command: Of, level: number): Of {
+  if (supports(level, 'oneWriter') || (command.type !== 'recordReplica' && command.type !== 'checkpointReplica'))
+    return command;
+  const { manyWriters: _, ...settings } = command.replica.settings;
+  return { ...command, replica: { ...command.replica, settings } };
 }
 
 function stateOf(record: ReplicaRecord): ReplicaState {

@@ -2,6 +2,7 @@
 import type { ClientView, Output } from '../../api/admin.ts';
 import { isAddressOf } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { ClientDetails, ClientsQuery } from '../../cluster/protocol.ts';
 import { endpointOf } from '../../daemon/announced.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
@@ -9,17 +10,26 @@ import { endOwnership, stopIsolatedOwners } from './ending-ownership.ts';
 import { unresponsiveNodesOf } from './stats.ts';
 
 /** Returns the clients on the nodes that respond, and the other nodes that may have some. */
-export async function listClients(
+export function listClients(cluster: ClusterAccess, record: VolumeRecord, attachedAs?: string) {
+  return gatherClients(cluster, record, { attachedAs });
+}
+
+/** Like `listClients`, with the details. Those may take a request to the volume's owner. */
+export function describeClients(cluster: ClusterAccess, record: VolumeRecord) {
+  return gatherClients(cluster, record, { withDetails: true });
+}
+
+async function gatherClients(
   cluster: ClusterAccess,
   record: VolumeRecord,
-  attachedAs?: string,
+  query: Pick<ClientsQuery, 'attachedAs' | 'withDetails'>,
 ): Promise<{ attached: ClientView[]; unresponsiveNodes: string[] }> {
   const { id, name } = record;
   const { nodes, reported } = await findClientNodes(cluster, record);
-  const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name, attachedAs }));
+  const lists = await cluster.tryNodes(nodes, 'clients', () => ({ id, name, ...query }));
   const failed = nodes.flatMap((node, place) => (lists[place] === null ? { node, reported: reported.get(node) } : []));
   return {
-    attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((address) => clientView(cluster, node, address))),
+    attached: nodes.flatMap((node, place) => (lists[place] ?? []).map((client) => clientView(cluster, node, client))),
     unresponsiveNodes: unresponsiveNodesOf(cluster, record, failed),
   };
 }
@@ -36,12 +46,13 @@ async function findClientNodes(cluster: ClusterAccess, { id }: VolumeRecord) {
   return { nodes: cluster.members().filter((node) => reported.get(node)?.length !== 0), reported };
 }
 
-function clientView({ registry }: ClusterAccess, node: string, address: string): ClientView {
+function clientView({ registry }: ClusterAccess, node: string, client: string | ClientDetails): ClientView {
+  const { address, ...details } = typeof client === 'string' ? { address: client } : client;
   const record = registry.node(node);
   const tcpHost = /^\[?(.+?)\]?:\d+$/.exec(address)?.[1];
   // A client of a Unix socket runs on the host of its node.
   const host = tcpHost ?? record?.host ?? endpointOf(record?.controlAddresses)?.host;
-  return { node, address, ...(host !== undefined && { host }) };
+  return { node, address, ...(host !== undefined && { host }), ...details };
 }
 
 /**

@@ -11,7 +11,7 @@ import { runTask } from '../../daemon/tasks.ts';
 import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
 import { acceptanceWarnings, acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
-import { disconnectClients, listClients, settleClientNodes } from './clients.ts';
+import { describeClients, disconnectClients, settleClientNodes } from './clients.ts';
 import { volumeFamily } from './families.ts';
 import { FormerState } from './former-state.ts';
 import { createIfMissing } from './if-missing.ts';
@@ -26,6 +26,7 @@ import { revertVolume } from './reverting.ts';
 import { volumeUri } from './uris.ts';
 import { holdView, volumeView } from './views.ts';
 import { refuseAbandoned, type VolumeChange } from './volume-change.ts';
+import { requireWriterSetting } from './writers.ts';
 
 const DEFAULT_BLOCK_BYTES = 4 << 20;
 
@@ -35,9 +36,13 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
   return {
     volumeFamily: (input) => volumeFamily(cluster, input),
     async createVolume({ query, body }) {
-      const { name, size: sizeBytes, blockSize: blockSizeBytes, account, force } = body;
+      const { name, size: sizeBytes, blockSize: blockSizeBytes, account, force, writers } = body;
       const labels = { ...body.labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };
-      const spec = { name, force, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account } as const;
+      const spec = { name, force, kind: 'volume', origin: null, sizeBytes, blockSizeBytes, account, writers } as const;
+      if (writers === 'many') {
+        await cluster.barrier();
+        requireWriterSetting(registry.level, true);
+      }
       await checkLabelChanges(cluster, name, labels);
       return createIfMissing(cluster, spec, query, () => createVolume(cluster, { ...body, labels }, null));
     },
@@ -45,7 +50,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       const record = await cluster.find(name);
       // The revision must be that of this record's hold and labels, so it is read before the next wait.
       const revision = registry.revisionsOf(record.id).settings;
-      const [view, listed] = await Promise.all([viewVolumeInDetail(cluster, record), listClients(cluster, record)]);
+      const [view, listed] = await Promise.all([viewVolumeInDetail(cluster, record), describeClients(cluster, record)]);
       const unresponsiveNodes = [...new Set([...(view.unresponsiveNodes ?? []), ...listed.unresponsiveNodes])];
       return {
         ...view,
@@ -104,11 +109,21 @@ export function createVolume(
     size: sizeBytes,
     blockSize: blockSizeBytes = DEFAULT_BLOCK_BYTES,
     labels = {},
+    writers,
   }: Input<'createVolume'>['body'],
   importer: Extract<Command, { type: 'create' }>['importer'],
 ): Promise<VolumeRecord> {
   const createdAt = cluster.now();
-  return cluster.propose({ type: 'create', name, sizeBytes, blockSizeBytes, labels, importer, createdAt });
+  return cluster.propose({
+    type: 'create',
+    name,
+    sizeBytes,
+    blockSizeBytes,
+    labels,
+    importer,
+    createdAt,
+    ...(writers === 'many' && { manyWriters: true }),
+  });
 }
 
 export async function takeSnapshot(

@@ -4,6 +4,7 @@
  */
 
 import type { VolumeView } from '../../api/admin.ts';
+import type { WriterSetting } from '../../api/volumes/volumes.ts';
 import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
@@ -28,6 +29,7 @@ export interface VolumeSpec {
   readonly blockSizeBytes?: number | undefined;
   /** Null for no account. */
   readonly account?: string | null | undefined;
+  readonly writers?: WriterSetting | undefined;
   /** The volume may have further labels. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
@@ -62,11 +64,8 @@ function findMatching(registry: Registry, spec: VolumeSpec, error: unknown): Vol
   });
 }
 
-function describeMismatch(
-  registry: Registry,
-  existing: VolumeRecord,
-  { kind, origin, isCloneOfVolume, image, sizeBytes, blockSizeBytes, account, labels = {} }: VolumeSpec,
-): string | null {
+function describeMismatch(registry: Registry, existing: VolumeRecord, spec: VolumeSpec): string | null {
+  const { kind, origin, isCloneOfVolume, image, sizeBytes, blockSizeBytes } = spec;
   if (existing.kind !== kind) return `the request is for a ${kind}`;
   const originId = origin === null ? null : registry.idOf(origin);
   if (isCloneOfVolume) {
@@ -86,6 +85,12 @@ function describeMismatch(
     return `it has ${existing.sizeBytes} bytes, not ${sizeBytes}`;
   if (blockSizeBytes !== undefined && existing.blockSizeBytes !== blockSizeBytes)
     return `its blocks have ${existing.blockSizeBytes} bytes, not ${blockSizeBytes}`;
+  return describeOtherSetting(existing, spec);
+}
+
+function describeOtherSetting(existing: VolumeRecord, { account, writers, labels = {} }: VolumeSpec): string | null {
+  if (writers !== undefined && writers !== (existing.manyWriters ? 'many' : 'one'))
+    return `it allows ${existing.manyWriters ? 'many writers' : 'one writer'}`;
   const present = existing.labels[ACCOUNT_LABEL] || null;
   if (account !== undefined && present !== account)
     return account === null ? `it belongs to account '${present}'` : `it does not belong to account '${account}'`;

@@ -63,6 +63,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
     createdAt: record.createdAt,
     labels: { ...record.labels },
     ...(record.protected && { protected: true }),
+    ...(record.manyWriters && { manyWriters: true }),
     ...(record.replaced && { replaced: record.replaced }),
     ...(reported?.unresponsiveNodes && { unresponsiveNodes: reported.unresponsiveNodes }),
   };

@@ -59,6 +59,7 @@ const EXPECTED = {
     'GET /v1/volumes/:name/hash/progress',
     'GET /v1/volumes/:name/load',
     'GET /v1/volumes/:name/uri',
+    'GET /v1/volumes/:name/writers',
     'GET /v1/whoami',
   ],
   operator: [
@@ -96,6 +97,7 @@ const EXPECTED = {
     'POST /v1/volumes/:name/hash',
     'POST /v1/volumes/:name/labels',
     'POST /v1/volumes/:name/limits',
+    'POST /v1/volumes/:name/writers',
     'POST /v1/volumes/:name/lock',
     'POST /v1/volumes/:name/migrate',
     'POST /v1/volumes/:name/open',

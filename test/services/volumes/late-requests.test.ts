@@ -161,6 +161,7 @@ test.each(Object.entries(MAINTENANCE))(
 describe('at the commit', () => {
   const label = (value: string) => disk('labelVolume', { body: { key: value } });
   const limit = (iops: number) => disk('limitVolume', { body: { iops } });
+  const writers = (writers: 'one' | 'many') => disk('setVolumeWriters', { body: { writers } });
   const rename = (name: string) => disk('renameVolume', { name: `id:${DISK}`, body: { name } });
   const grant = disk('grantAccess', { body: { client: 'backup' } });
   const revoke = disk('revokeAccess', { client: 'backup' });
@@ -177,6 +178,7 @@ describe('at the commit', () => {
     disconnect: { request: disconnect, undo: migrate('n1') },
     label: { request: label('old'), undo: label('new') },
     limit: { request: limit(100), undo: limit(200) },
+    setWriters: { request: writers('many'), undo: writers('one') },
     grantAccess: { request: grant, undo: revoke },
     revokeAccess: { before: grant, request: revoke, undo: grant },
     open: { request: open, undo: close },

@@ -35,7 +35,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     new Option('--account <account>', 'account of the new volume (default: none); without an id, the one to restore'),
     new Option('--group <group>', 'restore a group snapshot, by its id or suffix, or by one of its backup ids'),
     new Option('--suffix <suffix>', 'with --group: append this to the name of each volume'),
-    new Option('--with-settings', 'also restore labels, I/O limits and protection'),
+    new Option('--with-settings', 'also restore labels, I/O limits, protection and many writers'),
     new Option('--with-access', 'also restore grants, and the users, keys and links of an account'),
     new Option(
       '--i-accept-loss',

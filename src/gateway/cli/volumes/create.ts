@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import type { CloneView } from '../../../api/admin.ts';
 import type { AdminClient } from '../../../api/client/client.ts';
-import { CLONE_FORMATS, type CloneFormat } from '../../../api/volumes/volumes.ts';
+import { CLONE_FORMATS, type CloneFormat, WRITER_SETTINGS, type WriterSetting } from '../../../api/volumes/volumes.ts';
 import { ACCOUNT_LABEL, ArchipelagoError } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
@@ -37,39 +37,46 @@ export function addCreateCommands(volume: Command, session: CliSession): void {
 }
 
 function addCreateCommand(volume: Command, session: CliSession): void {
-  addLeaf<{ size: string; blockSize?: string; account?: string } & CreateOptions>(volume, session, {
-    usage: 'create <name>',
-    summary: 'Create an empty volume',
-    details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
-    options: [
-      sizeOption().makeOptionMandatory(),
-      blockSizeOption(),
-      labelOption(),
-      accountOption(),
-      ifMissingOption(),
-      forceNameOption(),
-    ],
-    examples: [
-      'volume create disk1 --size 10G',
-      'volume create db --size 1.5T --label tier=gold --label team=web',
-      'volume create scratch --size 512M --block-size 64K --json',
-    ],
-    async run(call) {
-      const { args, options, api, client, asJson } = call;
-      const body = {
-        name: checkedName(args[0]!),
-        size: parseSize(options.size),
-        ...sizeField('blockSize', options.blockSize, parseBlockSize),
-        labels: parseLabels(options),
-        force: options.force,
-        account: options.account,
-      };
-      const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
-      if (!asJson) await warnOfLookalike(created.name, await client());
-      await warnOfUnknownAccounts(call, options.account ?? body.labels?.[ACCOUNT_LABEL]);
-      return { json: await ensureLabels(api, created, body.labels), text: volumeLine(createdVerb(options), created) };
+  addLeaf<{ size: string; blockSize?: string; account?: string; writers?: WriterSetting } & CreateOptions>(
+    volume,
+    session,
+    {
+      usage: 'create <name>',
+      summary: 'Create an empty volume',
+      details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
+      options: [
+        sizeOption().makeOptionMandatory(),
+        blockSizeOption(),
+        new Option('--writers <count>', 'how many clients may write (default: one)').choices(WRITER_SETTINGS),
+        labelOption(),
+        accountOption(),
+        ifMissingOption(),
+        forceNameOption(),
+      ],
+      examples: [
+        'volume create disk1 --size 10G',
+        'volume create db --size 1.5T --label tier=gold --label team=web',
+        'volume create ocfs2 --size 100G --writers many',
+        'volume create scratch --size 512M --block-size 64K --json',
+      ],
+      async run(call) {
+        const { args, options, api, client, asJson } = call;
+        const body = {
+          name: checkedName(args[0]!),
+          size: parseSize(options.size),
+          ...sizeField('blockSize', options.blockSize, parseBlockSize),
+          labels: parseLabels(options),
+          force: options.force,
+          account: options.account,
+          writers: options.writers,
+        };
+        const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
+        if (!asJson) await warnOfLookalike(created.name, await client());
+        await warnOfUnknownAccounts(call, options.account ?? body.labels?.[ACCOUNT_LABEL]);
+        return { json: await ensureLabels(api, created, body.labels), text: volumeLine(createdVerb(options), created) };
+      },
     },
-  });
+  );
 }
 
 interface CloneOptions extends CreateOptions {

@@ -117,7 +117,7 @@ function VolumeOptions() {
       <AccountField fallback="none" />
       <Checkbox
         name="withSettings"
-        label="Restore labels, limits and protection"
+        label="Restore labels, limits, protection and writers"
         hint="Without its labels, a volume is covered only by schedules for all volumes."
       />
       <Checkbox name="withAccess" label="Restore access grants" hint="Recorded revocations still hold." />

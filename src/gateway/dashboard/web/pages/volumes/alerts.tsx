@@ -11,6 +11,7 @@ import { Button, Notice, Time } from '../../ui.ts';
 import { checkVolume, migrations } from './changing.tsx';
 import { acceptReplaced, acceptVolume } from './destroying.tsx';
 import { listLink } from './target.ts';
+import { RefusalNotice } from './writers.tsx';
 
 /** How long a change of the owner is announced. */
 const RECENT_MS = 60_000;
@@ -45,6 +46,7 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
         </Notice>
       )}
       <ReplacementNotice volume={volume} />
+      <RefusalNotice volume={volume} />
       {volume.formerNames?.map((former) => (
         <Notice key={`${former.node}/${former.name}`} tone="warning">
           <p>

@@ -44,6 +44,7 @@ import {
 } from './destroying.tsx';
 import { describeLimits } from './limits.tsx';
 import { childrenLink, familyLink, imageLink, listLink, ofVolume, type Target, volumeLink } from './target.ts';
+import { standingOf } from './writers.tsx';
 
 const MAX_SHOWN_EVENTS = 8;
 const MAX_SHOWN_CHILDREN = 10;
@@ -88,6 +89,7 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
   const items: (Fact | false)[] = [
     kind === 'volume' && ['Owner', owner ? `${owner.node}, epoch ${owner.epoch}` : 'None until a client attaches'],
     hold.mode !== null && ['Open mode', holdFact],
+    kind === 'volume' && ['Writers', volume.manyWriters ? 'Many' : 'One'],
     kind === 'volume' && ['I/O limits', describeLimits(volume)],
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],
     image !== null && ['Image', <Name text={image} href={imageLink(image)} wrap />],
@@ -163,6 +165,8 @@ export function ClientsCard({ volume }: { volume: VolumeInfoView }) {
   const columns: (Column<ClientView> | false)[] = [
     { header: 'Client', kind: 'text', cell: (client) => <Name wrap text={clientName(client)} />, sortBy: clientName },
     { header: 'Node', cell: ({ node }) => node, sortBy: ({ node }) => node },
+    attached.some(({ pid }) => pid) && { header: 'Process', hide: 'narrow', cell: ({ pid }) => String(pid ?? '') },
+    attached.some(standingOf) && { header: 'Access', cell: standingOf },
     mayDisconnect && {
       header: 'Actions',
       kind: 'actions',

@@ -27,6 +27,7 @@ import { editLimits } from './limits.tsx';
 import { MissingNodes } from './list.tsx';
 import { toggleProtection } from './protecting.tsx';
 import { fetchFamily, fetchInfo, isNotFound } from './target.ts';
+import { toggleWriters } from './writers.tsx';
 
 /** Attaching and detaching cause no event. */
 const INFO_EVERY_MS = 5000;
@@ -131,6 +132,9 @@ function actionsOf(volume: VolumeInfoView, family: FamilyView | undefined) {
     can('renameVolume') && item('Rename', renameVolume),
     can('labelVolume') && item('Edit labels', editLabels),
     isVolume && can('limitVolume') && item('Limit I/O', editLimits),
+    isVolume &&
+      can('setVolumeWriters') &&
+      item(volume.manyWriters ? 'Allow one writer' : 'Allow many writers', toggleWriters),
     can('checkVolume') && item('Check', checkVolume),
     can('protectVolume') && item(volume.protected ? 'Unprotect' : 'Protect', toggleProtection),
     can('revertVolume') && hasSnapshots === true && item('Revert', revertToAnySnapshot, true),
