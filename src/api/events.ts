@@ -16,6 +16,7 @@ export const EVENT_TYPES = [
   'volume.labelled',
   'volume.limited',
   'volume.writersChanged',
+  'volume.writerRefused',
   'volume.reverted',
   'volume.replaced',
   'volume.accepted',

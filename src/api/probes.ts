@@ -131,5 +131,9 @@ export const nodeProbes = (z: Zod) =>
       .array(z.object({ kind: z.enum(['volume', 'snapshot']), name: z.string() }))
       .exactOptional()
       .describe('the first 20 whose host device at this node has waited for 10 s; absent if none has; since 0.8.0'),
+    refusedWriters: z
+      .array(z.object({ name: z.string() }))
+      .exactOptional()
+      .describe('the first 20 volumes with a refused client at this node; absent if there is none; since 0.8.0'),
     certificates: z.array(certificateProbe(z)),
   });

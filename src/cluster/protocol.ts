@@ -158,7 +158,7 @@ export type ClientDetails = Omit<ClientView, 'node' | 'host'>;
 export interface DataProbes
   extends Pick<
     NodeProbes,
-    'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors' | 'waitingDevices' | 'diskCache'
+    'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors' | 'waitingDevices' | 'refusedWriters' | 'diskCache'
   > {
   /** The peers whose data links are needed, and have no connection at the moment. */
   readonly disconnected: readonly string[];

@@ -89,8 +89,9 @@ export class Registry implements StateMachine {
     const { changes, events } = this.state.takeChanges();
     for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
+    const isNote = decoded.type === 'noteAccountChange' || decoded.type === 'noteRefusal';
     // A command with a basis may have changed only a revision.
-    const hasEffect = (hasBasis(decoded) ? events : changes).length > 0 || decoded.type === 'noteAccountChange';
+    const hasEffect = (hasBasis(decoded) ? events : changes).length > 0 || isNote;
     if (hasEffect && 'ok' in outcome)
       this.commandListener?.({ command: decoded, value: outcome.ok, index, changes: events, before });
     if (decoded.type !== 'forgetNodes') return { result, changes };

@@ -193,6 +193,7 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('releaseUnclean'), ...held }),
   shape({ type: fc.constant('limit'), id: volume, iops: counter, bandwidth: counter, burstSeconds: counter }),
   shape({ type: fc.constant('setWriters'), id: volume, manyWriters: fc.boolean() }),
+  shape({ type: fc.constant('noteRefusal'), id: volume, node: text, address: text, pid: counter }),
   shape({ type: fc.constant('noteLog'), ...held, end: shape({ segment: counter, length: counter }) }),
   shape({ type: fc.constant('closeEarlierGenerations'), ...held, naming: counter.map(generation) }),
   shape({
@@ -618,6 +619,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     }
     case 'limit':
       return { type, id: volume, iops: intent.size - 1, bandwidth: flag ? sizeBytes : null, burstSeconds: null };
+    case 'noteRefusal':
+      return { type, id: volume, node: 'n1', address: 'n1/1', pid: flag ? 42 : null };
     case 'setWriters':
       return { type, id: volume, manyWriters: flag };
     case 'failRemovals':

@@ -37,6 +37,7 @@ import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
 import { ClientFile } from '../../services/nbd-clients/client-file.ts';
+import { describeClient, probeRefusals } from '../../services/nbd-clients/client-reports.ts';
 import { CurrentNames } from '../../services/nbd-clients/current-names.ts';
 import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
@@ -94,11 +95,10 @@ const handlers: Handlers<DataMethods> = {
   writeLeader: (record) => writeLeaderRecord(data().nodeStore, record),
   incarnation: () => data().statusRecord.incarnation(),
   activate,
-  clients: ({ attachedAs, ...volume }) => {
-    const clients = data().servers.flatMap((server) => server.clientsOf(volume));
-    return clients.flatMap((client) =>
-      attachedAs === undefined || client.attachedAs === attachedAs ? client.address : [],
-    );
+  clients: ({ attachedAs, withDetails, ...volume }) => {
+    const all = data().servers.flatMap((server) => server.clientsOf(volume));
+    const clients = all.filter((client) => attachedAs === undefined || client.attachedAs === attachedAs);
+    return Promise.all(clients.map((client) => (withDetails ? describeClient(client, systemClock) : client.address)));
   },
   startMountProbe: ({ id }) => data().mount.start(id),
   finishMountProbe: ({ id }) => data().mount.judge(id),
@@ -302,6 +302,7 @@ function probe(): DataProbes {
       servers.flatMap((server) => server.deviceWaits()),
       volumes.catalog,
     ),
+    ...probeRefusals(volumes.stats(), volumes.catalog),
     ...data().diskCache.sample(),
     disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
     losses: peers.losses(),

@@ -107,7 +107,11 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     processes: { exists: processExists, startOf: processStart, reconnectsByItself: mayBeQemu },
     recordOf: (id) => volumes.recordById(id),
     newId: () => randomInt(1, 2 ** 48),
-    onRefused: ({ id, ...client }) => log.warn({ volume: id, ...client }, 'refused a second writer'),
+    onRefused({ id, ...client }) {
+      log.warn({ volume: id, ...client }, 'refused a second writer');
+      // Without a quorum the event is lost, and the log and the health finding remain.
+      request('propose', { type: 'noteRefusal', id, node: config.name, ...client }).catch(() => undefined);
+    },
     clock,
   });
   const context: VolumeContext = {

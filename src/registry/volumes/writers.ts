@@ -4,7 +4,7 @@ import { FEATURES, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { quote } from '../names.ts';
-import { type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
+import { counter, node, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
 
 export const writerCommands = {
   setWriters: command(
@@ -18,6 +18,14 @@ export const writerCommands = {
       if (manyWriters === before) return volume.record;
       return state.putVolume({ ...volume, record: manyWriters ? { ...record, manyWriters } : record });
     },
+    FEATURES.oneWriter,
+  ),
+
+  /** Changes no state. Events derive from the log, and a refusal takes place in a data process. */
+  noteRefusal: command(
+    { id: volumeId, node, address: z.string(), pid: counter.nullable() },
+    z.null(),
+    () => null,
     FEATURES.oneWriter,
   ),
 };

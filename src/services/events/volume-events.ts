@@ -196,6 +196,13 @@ export const VOLUME_EVENTS = {
     const message = `Volume ${name} now allows ${manyWriters ? 'many writers' : 'one writer'}`;
     return { type: 'volume.writersChanged', message, details: { writers: manyWriters ? 'many' : 'one' } };
   }),
+  noteRefusal: ({ command: { id, node, address, pid } }, { registry }) => {
+    const volume = registry.byId(id);
+    if (volume === null || !isVisible(volume)) return null;
+    const client = pid === null ? address : `process ${pid}`;
+    const message = `Volume ${volume.name} refused a second writer, ${client} at ${node}`;
+    return { type: 'volume.writerRefused', message, volumes: [volume], nodes: [node], details: { address, pid } };
+  },
   snapshotGroup: ({ value }, { registry }) => describeGroupSnapshot(value, registry),
   revert: onVolume<'revert'>(({ volume, command, registry }) => {
     const snapshot = registry.byId(command.snapshotId)!;

@@ -87,6 +87,7 @@ export class Prober {
       ioErrors: latest?.ioErrors ?? [],
       attachErrors: latest?.attachErrors ?? [],
       ...(latest?.waitingDevices && { waitingDevices: latest.waitingDevices }),
+      ...(latest?.refusedWriters && { refusedWriters: latest.refusedWriters }),
       certificates: [...certificatesInUse(clock.wallMs()), ...(latest?.certificates ?? []), ...gateway.certificates],
     };
   }

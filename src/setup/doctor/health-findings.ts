@@ -72,6 +72,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'devices-waiting': { check: 'devices' },
   'io-errors': { check: 'data' },
   'attach-failing': { check: 'data' },
+  'writer-refused': { check: 'data' },
   'client-limit': {
     check: 'file-limits',
     severity: 'error',

@@ -15,6 +15,7 @@ export function checkIo({ cluster }: HealthFacts): RuleResults {
     ...checkStoreKeys(cluster),
     checkWaitingDevices(cluster),
     ...checkClientErrors(cluster),
+    checkRefusedWriters(cluster),
   ];
 }
 
@@ -109,6 +110,24 @@ function checkWaitingDevices({ nodes }: ClusterView): HealthProblem | false {
       'It continues without a loss when the cause is gone.',
     hint: `Fix the other findings. ${END_DEVICE_WAIT}`,
     affected: [...new Map(devices.map(({ kind, name }) => [name, { kind, name }])).values()],
+  };
+}
+
+function checkRefusedWriters({ nodes }: ClusterView): HealthProblem | false {
+  const refusals = nodes.flatMap(({ name: node, probes }) =>
+    (probes?.refusedWriters ?? []).map(({ name }) => ({ name, node })),
+  );
+  if (refusals.length === 0) return false;
+  return {
+    code: 'writer-refused',
+    message:
+      `A second writer was refused, and is still attached: ${listOf(refusals, ({ name, node }) => `${name} at node ${node}`)}. ` +
+      'Its writes fail.',
+    hint:
+      '`archipelago volume info NAME` names the client. Stop it if its guest was started twice. To make it the ' +
+      'writer, stop both clients and start it again. For a cluster file system, run ' +
+      '`archipelago volume writers NAME many` and restart it.',
+    affected: [...new Set(refusals.map(({ name }) => name))].map((name) => ({ kind: 'volume', name })),
   };
 }
 
