@@ -1,5 +1,5 @@
 /** Operations on the cluster, its members and its invitations. */
-import { nodeName, queryFlag, timestamp } from './fields.ts';
+import { nodeName, queryFlag, timestamp, volumeName } from './fields.ts';
 import { olderMember } from './floor.ts';
 import { healthView } from './health/health.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
@@ -112,6 +112,8 @@ const summaryView = (z: Zod) =>
     gcSuspended: z.boolean().describe('the cluster was recovered, and `gc adopt` has not run yet'),
   });
 
+const volumeList = (z: Zod) => z.array(z.object({ id: z.string(), name: z.string() }));
+
 export type RegistryBackupView = Infer<typeof registryBackupView>;
 const registryBackupView = (z: Zod) =>
   z.object({
@@ -222,14 +224,40 @@ export const clusterOperations = {
     response: (z) =>
       z.object({ from: z.string().nullable().describe('null if there was none'), to: z.string(), term: z.number() }),
   },
+  upgradePlan: {
+    route: 'GET /v1/cluster/upgrade',
+    summary: 'List the volumes to which the end of the upgrade would allow many writers',
+    role: 'reader',
+    response: (z) =>
+      z.object({
+        manyWriters: volumeList(z).describe(
+          'those with several attached clients that have written; empty from level 8',
+        ),
+        uncountedNodes: z.array(z.string()).describe('nodes with clients that run 0.7.0, or did not respond'),
+      }),
+  },
   finishUpgrade: {
     route: 'POST /v1/cluster/upgrade',
     summary: 'Raise the feature level irreversibly; refused while a member runs an older version',
     role: 'admin',
+    body: (z) =>
+      z
+        .strictObject({
+          manyWriters: z
+            .array(volumeName(z))
+            .max(1000)
+            .default([])
+            .describe('further volumes that must allow many writers; since 0.8.0'),
+        })
+        .default({ manyWriters: [] }),
     response: (z) =>
       z.object({
         level: z.number(),
-        warnings: z.array(z.string()).optional().describe('only if admin ports without TLS now serve only readers'),
+        manyWriters: volumeList(z).optional().describe('only if volumes were set to many writers'),
+        warnings: z
+          .array(z.string())
+          .optional()
+          .describe('only if admin ports without TLS now serve only readers, or a node with clients is down'),
       }),
   },
   invite: {

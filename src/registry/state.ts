@@ -272,9 +272,11 @@ export class State {
     return this.counters.level ?? FIRST_LEVEL;
   }
 
-  raiseLevel(level: number): number {
+  /** `prepare` makes changes of the new level that listeners must have before they switch to its rules. */
+  raiseLevel(level: number, prepare?: () => void): number {
     assert(level > this.level, `level ${level} is above ${this.level}`);
     this.setCounters({ ...this.counters, level });
+    prepare?.();
     this.pendingEvents.push({ kind: 'level', level });
     return level;
   }

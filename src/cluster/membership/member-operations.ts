@@ -10,6 +10,7 @@ import {
   retryUntil,
   serviceNodes,
   unitOf,
+  type VolumeId,
 } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { LATEST_LEVEL, propose, type Registry } from '../../registry/index.ts';
@@ -253,8 +254,8 @@ export class MemberOperations {
     return retryUntil({ clock: this.options.clock, timeoutMs, intervalMs: POLL_MS }, attempt);
   }
 
-  /** Resolves to the new feature level. */
-  async finishUpgrade(): Promise<{ level: number }> {
+  /** Resolves to the new feature level. The volumes in `manyWriters` get that setting together with it. */
+  async finishUpgrade(manyWriters: readonly VolumeId[] = []): Promise<{ level: number }> {
     const { raft, registry, links } = this.options;
     // The barrier includes every version that a node has registered before this call.
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
@@ -265,7 +266,11 @@ export class MemberOperations {
         hint,
       });
     }
-    const command = { type: 'raiseLevel', level: LATEST_LEVEL } as const;
+    const command = {
+      type: 'raiseLevel',
+      level: LATEST_LEVEL,
+      ...(manyWriters.length > 0 && { manyWriters }),
+    } as const;
     return { level: await propose<'raiseLevel', object>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }) };
   }
 

@@ -13,8 +13,18 @@ import { dropStickyHolds } from '../ownership/holds.ts';
 import { dropWritersAt } from '../ownership/named-writers.ts';
 import { withoutOwner } from '../ownership/ownerships.ts';
 import { sealLostVolumes } from '../ownership/seal-requests.ts';
-import { counter, invitation, type NodeRecord, node, nodeAddresses, nodeRecord, removedNode } from '../records.ts';
+import {
+  counter,
+  invitation,
+  type NodeRecord,
+  node,
+  nodeAddresses,
+  nodeRecord,
+  removedNode,
+  volumeId,
+} from '../records.ts';
 import type { State } from '../state.ts';
+import { allowManyWriters } from '../volumes/writers.ts';
 import { withoutPlainDrain } from './drains.ts';
 import { isForgottenName, isForgottenPeer } from './forgotten.ts';
 
@@ -212,12 +222,20 @@ export const membershipCommands = {
 
   /**
    * Raises the feature level once all members support it. There is no downgrade afterwards. The command's version byte
-   * is the new level, so an older program that reads it reports the right error.
+   * is the new level, so an older program that reads it reports the right error. From level 8, the volumes in
+   * `manyWriters` get that setting in the same step, so that none of their clients is refused in between.
    */
-  raiseLevel: command({ level: z.int().min(FIRST_LEVEL + 1) }, counter, (state, { level }) => {
-    checkRaise(state, level);
-    return level > state.level ? state.raiseLevel(level) : state.level;
-  }),
+  raiseLevel: command(
+    { level: z.int().min(FIRST_LEVEL + 1), manyWriters: z.array(volumeId).optional() },
+    counter,
+    (state, { level, manyWriters = [] }) => {
+      checkRaise(state, level);
+      const exempt = () => allowManyWriters(state, manyWriters);
+      if (level > state.level) return state.raiseLevel(level, exempt);
+      exempt();
+      return state.level;
+    },
+  ),
 };
 
 /** Throws if any member, running or not, does not support the level. */

@@ -107,11 +107,12 @@ const NODE_EVENTS = {
       `${name} was removed from the cluster`,
       recordLosses(changes, 'removed', lostOwners),
     ),
-  raiseLevel: ({ value: level }) => ({
-    type: 'cluster.upgraded',
-    message: `The cluster was upgraded to feature level ${level}`,
-    details: { level },
-  }),
+  raiseLevel: ({ value: level, changes }) => {
+    const volumes = changes.flatMap((change) => (change.kind === 'volume' ? change.volume : []));
+    const exempted = volumes.length === 0 ? '' : `, with many writers for ${plural(volumes.length, 'volume')}`;
+    const message = `The cluster was upgraded to feature level ${level}${exempted}`;
+    return { type: 'cluster.upgraded', message, volumes, details: { level } };
+  },
   recover: ({ command: { incarnation } }) => ({
     type: 'cluster.recovered',
     message: 'The cluster was recovered, and garbage collection is suspended until `archipelago gc adopt`',

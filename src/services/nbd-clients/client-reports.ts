@@ -11,9 +11,12 @@ const STANDING_TIMEOUT_MS = 500;
 
 export async function describeClient(client: AttachedClient, clock: Clock): Promise<ClientDetails> {
   const { address, pid, device, isHostDevice } = client;
-  const query = device?.standing?.();
+  const query = device?.standing?.() ?? Promise.resolve(null);
   // An unknown standing is absent.
-  const standing = query && (await withTimeout(query, STANDING_TIMEOUT_MS, clock).catch(() => null));
+  const standing = await withTimeout(query, STANDING_TIMEOUT_MS, clock).then(
+    () => query,
+    () => null,
+  );
   return {
     address,
     ...(standing && { standing }),

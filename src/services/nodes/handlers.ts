@@ -13,6 +13,7 @@ import type { ClusterStatusOptions } from './cluster-status.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { drainHandlers } from './drain-handlers.ts';
 import { hostHandlers } from './hosts.ts';
+import { finishUpgrade, planUpgrade } from './upgrade.ts';
 
 export interface ClusterOptions extends ClusterStatusOptions {
   readonly invitations: Invitations;
@@ -43,10 +44,11 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       return { ...(await members.remove(node, query)), ...(warning !== null && { warnings: [warning] }) };
     },
     transferLeader: ({ body }) => members.transferLeader(body.to),
-    async finishUpgrade() {
-      const { level } = await members.finishUpgrade();
-      const warnings = unprotectedPortWarnings(await diagnostics.view());
-      return { level, ...(warnings.length > 0 && { warnings }) };
+    upgradePlan: () => planUpgrade(cluster),
+    async finishUpgrade({ body }) {
+      const { level, manyWriters, warnings } = await finishUpgrade(cluster, members, body.manyWriters);
+      warnings.push(...unprotectedPortWarnings(await diagnostics.view()));
+      return { level, ...(manyWriters.length > 0 && { manyWriters }), ...(warnings.length > 0 && { warnings }) };
     },
     invite: ({ body }) => invitations.invite(body),
     async listInvitations() {

@@ -3,7 +3,9 @@
  * older version.
  */
 
+import { describeExempted } from '../../api/text/many-writers.ts';
 import { ArchipelagoError } from '../../base/index.ts';
+import { visible } from '../../terminal/text.ts';
 import type { ReadyNode, StartingCluster } from './starting-cluster.ts';
 
 /** Resolves when every node is at the newest level. */
@@ -26,7 +28,7 @@ export async function raiseNewCluster(
   }
   const behind = members.filter(({ view }) => view.level < view.latestLevel);
   if (behind.length === 0) return;
-  const level = await raise(starting, members);
+  const { level } = await raise(starting, members);
   // A follower refuses the commands of the new level until it has applied the change.
   for (const { node } of behind) {
     await starting.poll(async () =>
@@ -46,7 +48,9 @@ export async function finishUpgrade(
   if (members.length === 0 || isFinished || hasOtherMembers(members) || otherVersions(members, version).length > 0)
     return null;
   try {
-    return await raise(starting, members);
+    const { level, manyWriters } = await raise(starting, members);
+    for (const line of describeExempted(manyWriters)) note(visible(line));
+    return level;
   } catch (error) {
     if (interrupted.aborted) throw error;
     note(
@@ -57,9 +61,9 @@ export async function finishUpgrade(
   }
 }
 
-async function raise(starting: StartingCluster, members: readonly ReadyNode[]): Promise<number> {
+function raise(starting: StartingCluster, members: readonly ReadyNode[]) {
   starting.beginStep('raising the feature level');
-  return (await starting.retry(members[0]!.node, (request) => request('finishUpgrade'))).level;
+  return starting.retry(members[0]!.node, (request) => request('finishUpgrade'));
 }
 
 /** Returns true if the cluster has a member outside this directory. */

@@ -60,6 +60,7 @@ const EXPECTED = {
     'GET /v1/volumes/:name/load',
     'GET /v1/volumes/:name/uri',
     'GET /v1/volumes/:name/writers',
+    'GET /v1/cluster/upgrade',
     'GET /v1/whoami',
   ],
   operator: [

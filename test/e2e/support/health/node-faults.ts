@@ -1,6 +1,7 @@
 /** Faults of the processes, limits and certificates of a single node. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { expect } from 'vitest';
 import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
 import { hasFront } from '../../../../src/daemon/front/link.ts';
@@ -86,6 +87,20 @@ export const NODE_FAULTS: readonly Fault[] = [
       while (clients.length < maxNbdClients(OPEN_FILES))
         clients.push(await NbdClient.connect(cluster.uri('crowded', 'n1')));
       return () => Promise.all(clients.map((client) => client.close()));
+    },
+  },
+  {
+    name: 'a disconnected writer that returns',
+    findings: { 'writer-refused': 'warning' },
+    affects: 'contested',
+    async cause(cluster) {
+      await cluster.createVolume('contested', '1M');
+      const connect = () => NbdClient.connect(cluster.uri('contested', 'n1'));
+      await (await connect()).write(0, new Uint8Array(4096));
+      await cluster.json('volume', 'disconnect', 'contested');
+      const client = await connect();
+      await expect(client.write(0, new Uint8Array(4096))).rejects.toThrow();
+      return () => client.close();
     },
   },
   {

@@ -1,10 +1,20 @@
 /** The dialogs that change the membership or move work between nodes. */
 import type { NodeView } from '../../../../../api/admin.ts';
+import { describeExempted, describeUpgradePlan } from '../../../../../api/text/many-writers.ts';
 import { removalWarning } from '../../../../../api/voters.ts';
-import { plural, sentence } from '../../../../web/format.ts';
+import { plainText, plural, sentence } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { cluster } from '../../stream.ts';
-import { Checkbox, confirmAction, FormDialog, type FormValues, Notice, showDialog, toast } from '../../ui.ts';
+import {
+  Checkbox,
+  confirmAction,
+  FormDialog,
+  type FormValues,
+  Notice,
+  showDialog,
+  toast,
+  toastResult,
+} from '../../ui.ts';
 
 /** A node that is down can only enter maintenance. */
 export function confirmDrain({ name, up, volumes, drained }: NodeView): void {
@@ -83,18 +93,24 @@ export function confirmRemove({ name, up, volumes }: NodeView): void {
 
 export async function confirmFinishUpgrade(): Promise<void> {
   const ports = (await api('diagnostics')).nodes.flatMap(({ unprotectedAdminUrl }) => unprotectedAdminUrl ?? []);
+  const plan = await api('upgradePlan');
   confirmAction({
     title: 'Finish the upgrade?',
     body: (
       <>
         <p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>
+        <p>
+          {plainText(describeUpgradePlan(plan).join(' '))} For any other shared disk, use{' '}
+          <code>archipelago cluster upgrade --finish --many-writers</code> instead.
+        </p>
         {ports.length > 0 && <p>These admin ports have no TLS, and then serve only readers: {ports.join(', ')}.</p>}
       </>
     ),
     action: 'Finish the upgrade',
     danger: true,
     async run() {
-      toast(`The cluster is at feature level ${(await api('finishUpgrade')).level}.`);
+      const { level, manyWriters, warnings } = await api('finishUpgrade');
+      toastResult([`The cluster is at feature level ${level}.`, ...describeExempted(manyWriters)].join(' '), warnings);
     },
   });
 }

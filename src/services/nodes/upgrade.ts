@@ -1,0 +1,86 @@
+/**
+ * Finishes an upgrade. The one-writer rule starts with feature level 8, and its refusals are final, so the command that
+ * raises the level also exempts the volumes that have several writers at that time.
+ */
+import type { Output } from '../../api/admin.ts';
+import { ArchipelagoError, FEATURES, supports, type VolumeId } from '../../base/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import { LATEST_LEVEL, supportsLevel, type VolumeRecord } from '../../registry/index.ts';
+
+/** So many ids fit into one registry command. */
+const MAX_IDS_AT_RAISE = 3000;
+const SURVEY_TIMEOUT_MS = 5000;
+
+/** Needs no quorum. */
+export async function planUpgrade(cluster: ClusterAccess): Promise<Output<'upgradePlan'>> {
+  const { records, uncountedNodes } = await findSharedVolumes(cluster);
+  return { manyWriters: listOf(records), uncountedNodes };
+}
+
+/** `names` are the volumes that the operator exempts. */
+export async function finishUpgrade(
+  cluster: ClusterAccess,
+  members: Pick<MemberOperations, 'finishUpgrade'>,
+  names: readonly string[],
+) {
+  const { registry } = cluster;
+  const named: VolumeRecord[] = [];
+  for (const name of new Set(names)) named.push(await findVolume(cluster, name));
+  const { records, uncountedNodes } = await findSharedVolumes(cluster);
+  const unresponsive = uncountedNodes.filter((node) => registry.node(node)?.alive);
+  // The error for an older member comes first.
+  if (unresponsive.length > 0 && registry.nodes().every(({ version }) => supportsLevel(version, LATEST_LEVEL)))
+    throw new ArchipelagoError(
+      'unavailable',
+      `the writers at ${unresponsive.join(', ')} cannot be counted: no response`,
+      {
+        hint: 'the level is unchanged; repeat the command when `archipelago health` has no finding for that node',
+      },
+    );
+  const manyWriters = listOf([...named, ...records]);
+  const ids = manyWriters.map(({ id }) => Number(id) as VolumeId);
+  if (ids.length > MAX_IDS_AT_RAISE)
+    throw new ArchipelagoError(
+      'conflict',
+      `${ids.length} volumes need many writers, and an upgrade sets at most ${MAX_IDS_AT_RAISE}`,
+      {
+        hint: 'stop the clients of some, and run `archipelago volume writers NAME many` for those afterwards',
+      },
+    );
+  const { level } = await members.finishUpgrade(ids);
+  const warnings = uncountedNodes.map(
+    (node) => `node ${node} is down, so its writers were not counted; check the volumes that it shares with others`,
+  );
+  return { level, manyWriters, warnings };
+}
+
+async function findVolume(cluster: ClusterAccess, name: string): Promise<VolumeRecord> {
+  const record = await cluster.find(name);
+  if (record.kind === 'volume') return record;
+  throw new ArchipelagoError('read-only', `'${record.name}' is not a volume`, { hint: 'only volumes have writers' });
+}
+
+/** Finds the volumes with several attached clients that have written, and the nodes that may have further ones. */
+async function findSharedVolumes(cluster: ClusterAccess) {
+  const { registry } = cluster;
+  if (supports(registry.level, 'oneWriter')) return { records: [], uncountedNodes: [] };
+  const nodes = cluster.members();
+  const outcomes = await cluster.atNodes(nodes, 'stats', () => ({}), SURVEY_TIMEOUT_MS);
+  const writers = new Map<VolumeId, number>();
+  for (const { id, writingClients = 0 } of outcomes.flatMap((outcome) => ('error' in outcome ? [] : outcome.value)))
+    writers.set(id, (writers.get(id) ?? 0) + writingClients);
+  const isCounted = (node: string, place: number) =>
+    !('error' in outcomes[place]!) && supportsLevel(registry.node(node)?.version ?? '', FEATURES.oneWriter);
+  return {
+    records: [...writers].flatMap(([id, count]) => (count > 1 && registry.byId(id)) || []),
+    uncountedNodes: nodes.filter(
+      (node, place) => !isCounted(node, place) && registry.volumesWithClientsAt(node).length > 0,
+    ),
+  };
+}
+
+function listOf(records: readonly VolumeRecord[]): { id: string; name: string }[] {
+  const byId = new Map(records.map(({ id, name }) => [id, { id: String(id), name }]));
+  return [...byId.values()].sort((one, other) => (one.name < other.name ? -1 : 1));
+}
