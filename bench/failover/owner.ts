@@ -164,6 +164,7 @@ async function stopAndGoOn(
   writer: NumberedWriter,
   firstNumber: number,
 ): Promise<number> {
+  await cluster.setWriters(VOLUME, 'many');
   const own = await NbdClient.connect(cluster.uri(VOLUME, 'n1'));
   const ownWriter = new NumberedWriter(own, THERE, firstNumber);
   await ownWriter.progress(BLOCKS * 8);
@@ -174,6 +175,7 @@ async function stopAndGoOn(
   if (now?.node === owner) throw new Error('the node that was paused owns the volume, and has not been asked to');
   await ownWriter.stop();
   await own.close();
+  await cluster.setWriters(VOLUME, 'one');
   await verify(cluster, ownWriter.answered);
   return waitedMs;
 }

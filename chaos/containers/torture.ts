@@ -54,6 +54,7 @@ export async function torture({
     throw error;
   });
   await cluster.admin('n1').call('POST', '/v1/volumes', { name: VOLUME, size: VOLUME_BYTES });
+  await cluster.admin('n1').request('setVolumeWriters', { name: VOLUME, body: { writers: 'many' } });
 
   const prng = new Prng(seed);
   const ended = new AbortController();

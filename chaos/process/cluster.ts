@@ -401,6 +401,10 @@ export class Cluster {
     return (await this.client(null)).call('POST', volumePath(volume, 'migrate'), { to });
   }
 
+  async setWriters(volume: string, writers: 'one' | 'many'): Promise<void> {
+    await (await this.client(null)).call('POST', volumePath(volume, 'writers'), { writers });
+  }
+
   async owner(volume: string): Promise<string | null> {
     return (await this.info(volume)).owner?.node ?? null;
   }

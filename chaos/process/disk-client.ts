@@ -4,11 +4,12 @@
  * attempt that is applied late is harmless.
  */
 import { ArchipelagoError, type Prng, SECTOR_BYTES } from '../../src/base/index.ts';
-import { NbdClient } from '../../src/nbd/client.ts';
+import type { NbdClient } from '../../src/nbd/client.ts';
 import { Violation } from '../checkers/checker.ts';
 import type { Cluster } from './cluster.ts';
 import { CONTAINER } from './file-client.ts';
 import { ACCOUNT, type FileService, type ObjectResponse, requestObject, type Sent } from './file-service.ts';
+import { connectAsNewClient } from './new-client.ts';
 import type { Request } from './s3-requests.ts';
 import { deleteUpload, hashesOf, newContent, UPLOADS, type Upload } from './uploads.ts';
 import { eventually } from './wait.ts';
@@ -265,7 +266,7 @@ export class DiskClient {
   ): Promise<Result> {
     const { cluster } = this.options;
     return this.untilResponse(`I/O of ${name}`, async () => {
-      const client = await NbdClient.connect(cluster.uri(name, cluster.names[node()]!));
+      const client = await connectAsNewClient(cluster.uri(name, cluster.names[node()]!));
       try {
         return await work(client);
       } finally {

@@ -1,6 +1,7 @@
 /** An NBD client that keeps the byte model up to date. It accepts no I/O error, unless its connection had to end. */
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { NbdClient } from '../../../src/nbd/client.ts';
+import type { NbdClient } from '../../../src/nbd/client.ts';
+import { connectAsNewClient } from '../new-client.ts';
 import { sleep } from '../wait.ts';
 import { attempt, backOff, command, RETRY_MS } from './commands.ts';
 import { type Range, stampedBytes, ZEROS } from './content.ts';
@@ -34,7 +35,7 @@ export class Guest {
     const { cluster } = operator.site;
     for (let failures = 0; ; await backOff(++failures)) {
       const [pid, { name, disconnects, content }] = [cluster.dataPid(node), volume];
-      const connect = () => NbdClient.connect(cluster.uri(name, node), { signal: operator.retired.signal });
+      const connect = () => connectAsNewClient(cluster.uri(name, node), { signal: operator.retired.signal });
       const client = await attempt(operator, volume, `attach ${name} at ${node}`, [], connect);
       if (client instanceof ArchipelagoError) continue;
       if (client.sizeBytes !== content.sizeBytes)

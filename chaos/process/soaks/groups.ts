@@ -6,6 +6,7 @@
 import { ArchipelagoError, Prng, SECTOR_BYTES } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
+import { connectAsNewClient } from '../new-client.ts';
 import { countFor, type Soak } from '../soak.ts';
 import { eventually, sleep } from '../wait.ts';
 
@@ -51,10 +52,13 @@ class GroupRun {
   async write(): Promise<void> {
     const clients = new Map<string, NbdClient>();
     const writeTo = async (volume: string, node: string, sector: Buffer) => {
-      const client = clients.get(volume) ?? (await NbdClient.connect(this.cluster.uri(volume, node)));
+      const client = clients.get(volume) ?? (await connectAsNewClient(this.cluster.uri(volume, node)));
       // A client whose write fails is not used again.
       clients.delete(volume);
-      await client.write(0, sector);
+      await client.write(0, sector).catch(async (error: unknown) => {
+        await client.close();
+        throw error;
+      });
       return clients.set(volume, client);
     };
     const prng = this.prng.fork();

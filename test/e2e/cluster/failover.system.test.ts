@@ -85,6 +85,7 @@ daemonTest(
     const cluster = await startCluster();
     const writer = await writerElsewhere(cluster, 3);
     await writer.pause();
+    await cluster.setWriters('disk', 'many');
     const half = 8 << 20;
     const content = writer.content;
     const [here, elsewhere] = await Promise.all([

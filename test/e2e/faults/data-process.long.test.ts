@@ -69,6 +69,7 @@ daemonTest('a writer at the killed process reconnects and finds all acknowledged
 daemonTest('a writer at a killed forwarding process reconnects, and no stale write is applied', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n2');
+  await cluster.setWriters('disk', 'many');
   const [half, sequence] = [16 << 20, { next: 1 }];
   // A client that writes at the owner keeps the volume there, however often the other client reconnects.
   const localWriter = await Writer.start({

@@ -28,6 +28,7 @@ async function valuesAt(uri: string): Promise<Set<number>> {
 daemonTest('writes queued at a paused node are dropped once their client is disconnected', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '16M', 'n1');
+  await cluster.setWriters('disk', 'many');
   const port = await serveTcp(cluster, 'n3');
   const bystander = await NbdClient.connect(cluster.uri('disk', 'n1'));
   // The first two rounds pause a node that forwards, and the last two pause the owner.

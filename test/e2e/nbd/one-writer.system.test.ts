@@ -47,7 +47,6 @@ async function startGuest(uri: string) {
       return response();
     },
     write: (value: number) => guest.send(`write -P ${value} 1M 4k`),
-    /** QEMU sends a flush only after a write. */
     flush: () => guest.send('flush'),
     async kill(): Promise<void> {
       child.kill('SIGKILL');

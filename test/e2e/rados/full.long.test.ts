@@ -177,6 +177,8 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
     await local.write(0, content);
     await cluster.json('volume', 'snapshot', 'disk', 'before');
     const remote = await NbdClient.connect(cluster.uri('disk', 'n2'));
+    // As in a migration, so that the other client becomes the writer while the store is full.
+    await local.flush();
     await fill();
     await remote.zero(MIB, MIB);
     // The end is not aligned, so the last block would need a copy.

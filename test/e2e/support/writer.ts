@@ -6,6 +6,7 @@
  * unacknowledged requests and adopts what it finds. Submissions and responses have logical timestamps, so a test can
  * check that a snapshot is a point-in-time image of the volume.
  */
+import { connectAsNewClient } from '../../../chaos/process/new-client.ts';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { readContent, SECTOR_BYTES, sectorsFor, sequencesIn, ZEROED } from './content.ts';
@@ -323,7 +324,7 @@ export class Writer {
   async verifyAndReattach(uri = this.options.uri): Promise<void> {
     await this.pause();
     await this.client.close();
-    this.client = await NbdClient.connect(uri);
+    this.client = await connectAsNewClient(uri);
     this.reconnects = true;
     const found = await readContent(this.client);
     this.compare(found, 0, this.unknown);

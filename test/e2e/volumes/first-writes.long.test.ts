@@ -22,6 +22,7 @@ async function start(): Promise<Cluster> {
 requireTools(['qemu-io'])('the first write of a client', () => {
   daemonTest('moves the volume to its node, but reads and a second concurrent writer do not', async () => {
     const cluster = await start();
+    await cluster.setWriters('disk', 'many');
     const sequence = { next: 1 };
     await settled();
     await qemuIo(cluster.uri('disk', 'n3'), 'read -P 0 0 16M', 'flush');

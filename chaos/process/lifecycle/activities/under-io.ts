@@ -1,4 +1,5 @@
 import { sleep } from '../../wait.ts';
+import { command } from '../commands.ts';
 import { Guest, withGuest } from '../guest.ts';
 import type { Volume } from '../model.ts';
 import type { Operator } from '../operator.ts';
@@ -9,6 +10,9 @@ const MAX_READS = 100;
 
 /** Runs `work` when the fault begins, while a guest at the exposed node reads, and a guest at another node writes. */
 export async function underIo(operator: Operator, volume: Volume, work: () => Promise<unknown>): Promise<void> {
+  const setWriters = (writers: 'one' | 'many') =>
+    command(operator, volume, 'setVolumeWriters', { name: volume.name, body: { writers } });
+  await setWriters('many');
   const reader = await Guest.attach(operator, volume, operator.exposedNode());
   // The volume stays at the node of its first writer.
   await reader.write();
@@ -30,4 +34,5 @@ export async function underIo(operator: Operator, volume: Volume, work: () => Pr
     withGuest(operator, volume, keepWriting, pick(operator.prng, others)),
   ]);
   await reader.detach();
+  await setWriters('one');
 }
