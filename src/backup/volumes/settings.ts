@@ -93,9 +93,8 @@ async function checkOriginal(clusterId: string, id: string, name: string, { clie
 /** Returns a warning if a cluster below feature level 8 has dropped the setting. */
 export function checkWriters(wanted: Pick<Publication, 'manyWriters'>, { name, manyWriters }: VolumeView): string[] {
   if (!wanted.manyWriters || manyWriters) return [];
-  return [
-    `this cluster cannot record that '${name}' has many writers; name it in \`cluster upgrade --finish --many-writers\``,
-  ];
+  const remedy = 'name it in `cluster upgrade --finish --many-writers`';
+  return [`this cluster cannot record that '${name}' has many writers; ${remedy}`];
 }
 
 /** Returns a warning unless a schedule backs up the volume. */

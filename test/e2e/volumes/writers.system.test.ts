@@ -22,6 +22,7 @@ daemonTest('an upgrade keeps shared disks writable, and later refusals are repor
   // This process is a separate client at each node.
   const attach = async (name: string) => {
     const clients = await Promise.all(['n1', 'n2'].map((node) => NbdClient.connect(cluster.uri(name, node))));
+    // The test may have closed a client already.
     for (const client of clients) atTestEnd(() => client.close().catch(() => undefined));
     return clients as [NbdClient, NbdClient];
   };

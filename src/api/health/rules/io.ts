@@ -118,11 +118,10 @@ function checkRefusedWriters({ nodes }: ClusterView): HealthProblem | false {
     (probes?.refusedWriters ?? []).map(({ name }) => ({ name, node })),
   );
   if (refusals.length === 0) return false;
+  const list = listOf(refusals, ({ name, node }) => `${name} at node ${node}`);
   return {
     code: 'writer-refused',
-    message:
-      `A second writer was refused, and is still attached: ${listOf(refusals, ({ name, node }) => `${name} at node ${node}`)}. ` +
-      'Its writes fail.',
+    message: `A second writer was refused, and is still attached: ${list}. Its writes fail.`,
     hint:
       '`archipelago volume info NAME` names the client. Stop it if its guest was started twice. To make it the ' +
       'writer, stop both clients and start it again. For a cluster file system, run ' +

@@ -77,8 +77,8 @@ function addUpgrade(cluster: Command, session: CliSession): void {
       'Upgrade and restart one node at a time. ' +
       'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish. ' +
       'The command first lists the admin ports without TLS, which serve only readers from feature level 8 on. ' +
-      'From that level a volume has one writer. The command lists the volumes with several attached clients that have ' +
-      'written, and --finish allows many writers for them.',
+      'From that level a volume has one writer. The command lists the volumes with several attached clients that ' +
+      'have written, and --finish allows many writers for them.',
     options: [
       new Option('--finish', 'raise the feature level to enable new features; this cannot be undone'),
       new Option('--many-writers <volume...>', 'with --finish, also allow many writers for these volumes'),
