@@ -1,8 +1,7 @@
 /** Serves the methods of a node, for its own admin API and for other nodes. */
-import { ArchipelagoError, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError } from '../base/index.ts';
 import type { Registry } from '../registry/index.ts';
 import type { Caller, Handlers } from '../rpc/index.ts';
-import type { VolumeStats } from '../volume/index.ts';
 import { type Addressed, type DataMethods, FORWARDED_METHODS, type NodeMethods } from './protocol.ts';
 
 type Forwarded = keyof typeof FORWARDED_METHODS;
@@ -12,7 +11,6 @@ export interface NodeHandlersOptions {
   readonly registry: Registry;
   /** True if this node's lease is valid, so that it cannot have expired. */
   readonly hasLease: () => boolean;
-  readonly clientNotes?: { awaitedClients(ids?: readonly VolumeId[]): VolumeStats[] };
   /** Calls the data process. */
   readonly request: Caller<DataMethods>;
   /** Resolves when this node has applied everything that was committed before the call. */
@@ -56,9 +54,11 @@ export function nodeHandlers(options: NodeHandlersOptions): Handlers<NodeMethods
     volumeLoad: load,
     loadHistory: (query) => request('loadHistory', query),
     async stats(query) {
-      // A client that returns between these two steps is in both.
-      const awaited = options.clientNotes?.awaitedClients(query.ids) ?? [];
-      return [...(await forwarded.stats(query)), ...awaited];
+      // A data process that is still starting reports every volume as awaited.
+      return (await forwarded.stats(query)).filter(
+        ({ id, awaitsClients, awaitedPid }) =>
+          !awaitsClients || awaitedPid !== undefined || registry.clientNodesOf(id).includes(node),
+      );
     },
     drain: (parameters) => refuseLate(parameters).then(() => handlers.drain(parameters)),
     removeNode: (parameters) => refuseLate(parameters).then(() => handlers.removeNode(parameters)),

@@ -92,6 +92,8 @@ export interface RegistryTable {
 
 export interface Activate extends RegistryTable {
   readonly livenessEpoch: LivenessEpoch;
+  /** The volumes that may have had clients of the previous data process. */
+  readonly hadClients?: readonly VolumeId[];
 }
 
 export type RegistryNotice =

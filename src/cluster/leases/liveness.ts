@@ -63,8 +63,9 @@ export class NodeLiveness {
   async begin(channel: DataChannel, start: Extract<Command, { type: 'startNode' }>): Promise<LivenessEpoch> {
     const { livenessEpoch } = await this.options.propose<'startNode'>(start);
     this.current = livenessEpoch;
+    const hadClients = this.options.registry.volumesWithClientsAt(this.options.node);
     // There is no await since the result above, so no registry change falls between this table and the later notices.
-    const active = channel.request('activate', { livenessEpoch, ...this.table() });
+    const active = channel.request('activate', { livenessEpoch, hadClients, ...this.table() });
     this.channel = channel;
     this.options.leases()?.begin(livenessEpoch);
     // If the result arrived late, the same batch of entries may have expired this lease, and no later change reports

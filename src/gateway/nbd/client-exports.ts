@@ -52,22 +52,24 @@ export interface NewConnection {
 }
 
 export interface LoggedConnection extends ClientConnection {
+  /** True if the client may write, and would reconnect by a name. */
+  readonly reservesName: boolean;
+  /** True if the client had lost all its connections. */
+  readonly isReconnect: boolean;
   depart(departure: Departure): void;
 }
 
 /** Identifies the clients of volumes. */
 export interface ClientLog {
   connect(id: VolumeId, connection: NewConnection): LoggedConnection;
+  /** Returns an error if the client is reconnecting by a name that has passed to the volume `id`. */
+  reconnectError(id: VolumeId, name: string, peer: Peer): ArchipelagoError | null;
 }
 
 const UNKNOWN_PEER: NewConnection['peer'] = { isLocal: false, pid: null, address: '' };
 
 /** Records the clients that may write, and that would reconnect by a name. */
 export interface WriterLog {
-  /** Returns the function that records the client's departure. */
-  add(id: VolumeId, name: string, peer: Peer): (departure: Departure) => void;
-  /** Returns an error if the client is reconnecting by a name that has passed to the volume `id`. */
-  reconnectError(id: VolumeId, name: string, peer: Peer): ArchipelagoError | null;
   /** Resolves when the registry has all clients, or after a short time. */
   whenRecorded(): Promise<void>;
 }
@@ -96,7 +98,6 @@ export class ClientExports {
   private readonly registry: ExportRegistry;
   readonly peer: NewConnection['peer'];
   private connection: LoggedConnection | undefined;
-  private recordDeparture: ((departure: Departure) => void) | undefined;
 
   constructor(
     directory: DeviceDirectory,
@@ -139,28 +140,34 @@ export class ClientExports {
     const device = await this.attachDevice(exportName);
     const identified = this.identify(exportName, device, false);
     if (identified !== undefined) await identified;
-    return device;
+    if (!this.connection?.reservesName) return device;
+    await Promise.all([this.registry.writers?.whenRecorded(), this.connection.save()]);
+    // Until the writer was recorded, its name could pass to another volume. Its grant may have changed too.
+    const name = volumeOf(exportName);
+    if (this.idOf(name) === device.volumeId && this.mayKeep(device)) return device;
+    this.depart({ isVoluntary: !this.connection.isReconnect, hasWritten: false });
+    await device.close();
+    throw this.notFound(`volume or snapshot '${name}'`);
   }
 
   /** Takes over a client of the previous data process. */
   resume(exportName: string, device: Device): void {
-    this.addWriter(exportName, device);
     void this.identify(exportName, device, true);
   }
 
   private identify(exportName: string, device: Device, isResumed: boolean): Promise<void> | undefined {
     const { clients } = this.registry;
-    if (clients === undefined || device.identify === undefined) return undefined;
+    if (clients === undefined || (device.identify === undefined && device.readOnly)) return undefined;
     const details = { peer: this.peer, certificate: this.client, exportName, isReadOnly: device.readOnly, isResumed };
     this.connection = clients.connect(device.volumeId, details);
-    return device.identify(this.connection);
+    return device.identify?.(this.connection);
   }
 
   private async attachDevice(exportName: string): Promise<Device> {
     this.checkCluster(exportName);
     const name = volumeOf(exportName);
     if (isGuestExport(exportName)) await this.checkGuestExport(name);
-    const errorFor = (id: VolumeId | null) => id !== null && this.registry.writers?.reconnectError(id, name, this.peer);
+    const errorFor = (id: VolumeId | null) => id !== null && this.registry.clients?.reconnectError(id, name, this.peer);
     // The retries of a refused guest must not move the volume's ownership.
     let refusal = errorFor(this.idOf(name));
     if (volumeIdIn(name) !== null) refusal ||= this.outdatedError(this.idOf(name), exportName);
@@ -172,26 +179,10 @@ export class ClientExports {
       await device.close();
       throw refusal;
     }
-    if (!this.addWriter(exportName, device)) return device;
-    await this.registry.writers?.whenRecorded();
-    // Until the writer was recorded, its name could pass to another volume. Its grant may have changed too.
-    if (this.idOf(name) === device.volumeId && this.mayKeep(device)) return device;
-    this.depart({ isVoluntary: true, hasWritten: false });
-    await device.close();
-    throw this.notFound(`volume or snapshot '${name}'`);
-  }
-
-  /** Records the client and returns true, unless it can only read, or has attached by id. */
-  private addWriter(exportName: string, { volumeId, readOnly }: Device): boolean {
-    const name = volumeOf(exportName);
-    if (readOnly || volumeIdIn(name) === volumeId) return false;
-    this.recordDeparture = this.registry.writers?.add(volumeId, name, this.peer);
-    return this.recordDeparture !== undefined;
+    return device;
   }
 
   depart(departure: Departure): void {
-    this.recordDeparture?.(departure);
-    this.recordDeparture = undefined;
     this.connection?.depart(departure);
     this.connection = undefined;
   }

@@ -38,7 +38,6 @@ export async function activateDataProcess(node: Components, channel: DataChannel
   } as const;
   await node.floor.raise(start);
   await node.membership.placement.publishBeforeStart();
-  node.clientNotes.processStarted();
   const livenessEpoch = await node.liveness.begin(channel, start);
   node.initialLevel?.registered(livenessEpoch);
 }

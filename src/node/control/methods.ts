@@ -13,7 +13,6 @@ export function nodeMethods(node: Components): Handlers<NodeMethods> {
   return nodeHandlers({
     ...node.shared,
     hasLease: node.isReady,
-    clientNotes: node.clientNotes,
     request: node.requestData,
     barrier: () => node.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
     handlers: {

@@ -73,7 +73,7 @@ export class ControlNotices {
     this.peers.replaceAll(nodes);
     for (const volume of volumes) this.updateClients(volume);
     this.volumes.replaceAll(volumes);
-    this.writers?.reconcile();
+    this.writers?.reconcile(volumes.map(({ id }) => id));
     this.routes.update(volumes.find(({ kind }) => kind === 'table') ?? null);
     this.checkClients();
   }
@@ -88,8 +88,8 @@ export class ControlNotices {
       this.checkClients();
     } else if ('removed' in notice) {
       this.disconnects.remove(notice.removed);
-      this.clients?.remove(notice.removed);
       this.volumes.remove(notice.removed);
+      this.clients?.remove(notice.removed);
       this.checkClients();
     } else if ('removedNode' in notice) this.peers.remove(notice.removedNode);
     else if ('node' in notice) this.peers.update(notice.node);

@@ -36,14 +36,13 @@ import type { ExportRegistry } from '../../gateway/nbd/client-exports.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
-import { ClientFile } from '../../services/nbd-clients/client-file.ts';
+import { ClientFile, hostCopyOf } from '../../services/nbd-clients/client-file.ts';
 import { describeClient, probeRefusals } from '../../services/nbd-clients/client-reports.ts';
 import { CurrentNames } from '../../services/nbd-clients/current-names.ts';
 import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
-import { WriterPidFiles } from '../../services/nbd-clients/writer-pids.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { StoreAccessWatch } from '../../services/probes/store-access.ts';
@@ -182,7 +181,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     takeovers,
     bootId: journalBootId(config, bootId),
     hostBootId: bootId,
-    ...clientFiles(config, home.path, bootId, log),
+    clientStorage: clientFile(config, home.path, bootId, log),
     clock: systemClock,
     log,
     linkTo: (node) => peers.link(node),
@@ -232,10 +231,9 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   return { addresses: net.addresses, store: await store.status(), storeIdentity: config.storeIdentity };
 }
 
-function clientFiles(config: NodeConfig, directory: string, bootId: string, log: Log) {
-  const hostDirectory = () => new NbdAlias(config).servedDirectory();
-  const options = { directory, hostDirectory, bootId, clusterId: config.clusterId, log };
-  return { writerPids: new WriterPidFiles(options), clientStorage: new ClientFile(options) };
+function clientFile(config: NodeConfig, directory: string, bootId: string, log: Log): ClientFile {
+  const copyPath = () => hostCopyOf(config.nbd.socket, new NbdAlias(config).servedDirectory());
+  return new ClientFile({ directory, copyPath, bootId, clusterId: config.clusterId, log });
 }
 
 function exportRegistry(
@@ -271,7 +269,7 @@ function serveNbd(
   );
 }
 
-async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
+async function activate({ livenessEpoch, hadClients, ...table }: Activate): Promise<void> {
   refuseStartBelowFloor(table.level);
   const { notices, servers, kept, routes } = data();
   data().healings.setStamp(table.cacheStamp);
@@ -279,7 +277,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   notices.liveness({ livenessEpoch });
   notices.table(table);
   data().volumes.loads.history.start();
-  data().clients.begin();
+  data().clients.begin(hadClients);
   // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   data().registered.begin();

@@ -22,7 +22,6 @@ import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import type { ClientStorage } from '../../services/nbd-clients/client-file.ts';
 import { ClientTable } from '../../services/nbd-clients/client-table.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
-import type { WriterPids } from '../../services/nbd-clients/writer-pids.ts';
 import { sweeperMethods } from '../../services/nodes/removed-node-sweeper.ts';
 import { DiskCacheWatch } from '../../services/probes/disk-cache.ts';
 import { storeKeyMethods } from '../../services/store-keys/data-methods.ts';
@@ -62,7 +61,6 @@ export interface DataServicesOptions
   readonly config: NodeConfig;
   readonly store: NodeStore;
   readonly hostBootId: string;
-  readonly writerPids?: WriterPids;
   /** Without it, the table of clients does not outlive the process. */
   readonly clientStorage?: ClientStorage;
   /** The links to all other nodes. */
@@ -92,7 +90,7 @@ export interface DataServices {
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
-  const { config, store, links, request, launchIndex, hostBootId, writerPids, clientStorage, ...shared } = options;
+  const { config, store, links, request, launchIndex, hostBootId, clientStorage: _, ...shared } = options;
   const { bootId, clock, livenessEpoch, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
   // The method table cannot express which result type belongs to which command.
@@ -102,18 +100,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const readAheadBudget = new ReadAheadBudget(clock, readAheadBytes);
   const healings = new Healings(store, readAheadBudget, config.clusterId);
   let garbageEvents = 0;
-  const clients: ClientTable = new ClientTable({
-    storage: clientStorage ?? { read: () => [], write: async () => undefined },
-    processes: { exists: processExists, startOf: processStart, reconnectsByItself: mayBeQemu },
-    recordOf: (id) => volumes.recordById(id),
-    newId: () => randomInt(1, 2 ** 48),
-    onRefused({ id, ...client }) {
-      log.warn({ volume: id, ...client }, 'refused a second writer');
-      // Without a quorum the event is lost, and the log and the health finding remain.
-      request('propose', { type: 'noteRefusal', id, node: config.name, ...client }).catch(() => undefined);
-    },
-    clock,
-  });
+  const clients = createClientTable(options, () => ({ volumes, writers }));
   const context: VolumeContext = {
     ...shared,
     clients,
@@ -131,7 +118,14 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     ioTimeoutMs: config.ioTimeoutMs,
     drain: { isActive: () => index.isDrained, placeElsewhere: (id) => request('placeElsewhere', { id }) },
   };
-  const volumes = new Volumes(context);
+  const volumes: Volumes = new Volumes(context);
+  const writers: NamedWriters = new NamedWriters({
+    ...context,
+    bootId: hostBootId,
+    clients,
+    recordOf: (id) => volumes.catalog.visible(id),
+    propose: (command) => request('propose', command),
+  });
   const index: IndexChild = new IndexChild({
     config,
     bootId,
@@ -157,15 +151,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     store,
     lease,
     volumes,
-    writers: new NamedWriters({
-      ...context,
-      bootId: hostBootId,
-      pids: writerPids,
-      processExists,
-      reconnectsByItself: mayBeQemu,
-      recordOf: (id) => volumes.catalog.visible(id),
-      propose: (command) => request('propose', command),
-    }),
+    writers,
     clients,
     readAheadBudget,
     healings,
@@ -175,6 +161,29 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     countGarbageEvents,
     barrier,
   };
+}
+
+function createClientTable(
+  { config, clientStorage, request, clock, log }: DataServicesOptions,
+  parts: () => Pick<DataServices, 'volumes' | 'writers'>,
+): ClientTable {
+  return new ClientTable({
+    storage: clientStorage ?? { read: () => [], write: async () => undefined },
+    processes: { exists: processExists, startOf: processStart, reconnectsByItself: mayBeQemu },
+    recordOf: (id) => parts().volumes.recordById(id),
+    newId: () => randomInt(1, 2 ** 48),
+    onRefused({ id, ...client }) {
+      log.warn({ volume: id, ...client }, 'refused a second writer');
+      // Without a quorum the event is lost, and the log and the health finding remain.
+      request('propose', { type: 'noteRefusal', id, node: config.name, ...client }).catch(() => undefined);
+    },
+    onNameChange: (id, link, event) => parts().writers.update(id, link, event),
+    hasStickyOpen(id) {
+      const holders = parts().volumes.recordById(id)?.hold?.holders ?? [];
+      return holders.some(({ node, sticky }) => node === config.name && sticky);
+    },
+    clock,
+  });
 }
 
 async function checkpointForGc(data: DataServices, { timeoutMs, ids }: ParametersOf<DataMethods, 'checkpointForGc'>) {

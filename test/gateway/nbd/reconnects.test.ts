@@ -1,6 +1,6 @@
 /** What the server records and checks so that a client reconnects only to its own volume. */
 import { expect, it } from 'vitest';
-import type { Departure, WriterLog } from '../../../src/gateway/nbd/client-exports.ts';
+import type { ClientLog, Departure, LoggedConnection, WriterLog } from '../../../src/gateway/nbd/client-exports.ts';
 import { openingIn } from '../../../src/gateway/nbd/export-names.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
 import { VolumeCatalog } from '../../../src/volume/index.ts';
@@ -12,15 +12,17 @@ async function serveDisk() {
   const record = ownedDisk().volume(id(1));
   const ids = new Map([['disk', record.id]]);
   const departures: Departure[] = [];
-  const writers: WriterLog = {
-    add: () => (departure) => departures.push(departure),
-    reconnectError: () => null,
-    whenRecorded: async () => undefined,
+  const writers: WriterLog = { whenRecorded: async () => undefined };
+  const connection: Partial<LoggedConnection> = {
+    reservesName: true,
+    save: async () => undefined,
+    depart: ({ isVoluntary, hasWritten }) => departures.push({ isVoluntary, hasWritten }),
   };
+  const clients: ClientLog = { connect: () => connection as LoggedConnection, reconnectError: () => null };
   const catalog = new VolumeCatalog(new Map([[record.id, record]]), ids);
   const served = await serve(
     { disk: new RamVolume(MIB) },
-    { registry: { catalog, current: async (lookUp) => lookUp(true), clusterId: 'ours', writers } },
+    { registry: { catalog, current: async (lookUp) => lookUp(true), clusterId: 'ours', writers, clients } },
   );
   return { ...served, record, ids, writers, departures };
 }

@@ -19,8 +19,8 @@ async function expectRefusals(cluster: SlowCluster) {
   await expect(cluster.resize(1)).rejects.toMatchObject(UNREACHABLE);
 }
 
-async function note({ registry, clock, commit, livenessOf, time }: SlowCluster, node: string, ids: VolumeId[]) {
-  const notes = new ClientNotes({ node, registry, clock, log: silentLog, propose: async (command) => commit(command) });
+async function note({ registry, commit, livenessOf, time }: SlowCluster, node: string, ids: VolumeId[]) {
+  const notes = new ClientNotes({ node, registry, log: silentLog, propose: async (command) => commit(command) });
   notes.update({ ...livenessOf(node), sequence: 1, ids, clients: { attached: ids.length, limit: 10 } });
   await time.pass(1);
 }
@@ -191,11 +191,10 @@ test('a node records only the changes of its clients', async () => {
 });
 
 test('the clients that a stopping node disconnects stay on record', async () => {
-  const { registry, clock, commit, livenessOf, time } = await newSlowCluster();
+  const { registry, commit, livenessOf, time } = await newSlowCluster();
   const notes = new ClientNotes({
     node: 'n3',
     registry,
-    clock,
     log: silentLog,
     propose: async (command) => commit(command),
   });
@@ -206,33 +205,19 @@ test('the clients that a stopping node disconnects stay on record', async () => 
   expect(registry.clientNodesOf(DISK)).toEqual(['n3']);
 });
 
-test('a restarted node awaits its clients until they are back, or for 20 s', async () => {
+test('a revert waits for the clients that a node had before its restart, but for no others', async () => {
   const slow = await newSlowCluster();
-  const { registry, clock, commit, livenessOf, time } = slow;
-  await note(slow, 'n3', [DISK, id(2)]);
-  const notes = new ClientNotes({ node: 'n3', registry, clock, log: silentLog, propose: async (each) => commit(each) });
-  const awaitedWith = async (ids: VolumeId[]) => {
-    notes.update({ ...livenessOf('n3'), sequence: 1, ids, clients: { attached: ids.length, limit: 10 } });
-    await time.pass(1);
-    return notes.awaitedClients([DISK, id(2)]).map((stats) => stats.id);
+  const { clients } = slow.cluster.nodes.get('n3')!.data.services;
+  const timeRevert = async () => {
+    const startedMs = slow.clock.nowMs();
+    await revert(slow);
+    return slow.clock.nowMs() - startedMs;
   };
-  notes.processStarted();
-  expect([await awaitedWith([]), await awaitedWith([id(2)]), await awaitedWith([])]).toEqual([[1, 2], [1], [1]]);
-  await time.pass(20_000);
-  expect([await awaitedWith([]), registry.volumesWithClientsAt('n3')]).toEqual([[], []]);
-});
-
-test('a restarted node awaits the client of a sticky open until a disconnect', async () => {
-  const slow = await newSlowCluster();
-  const { registry, clock, commit, time, api } = slow;
-  await api('openVolume', { name: 'disk', body: { shared: true, sticky: true, node: 'n3' } });
-  await note(slow, 'n3', [DISK]);
-  const notes = new ClientNotes({ node: 'n3', registry, clock, log: silentLog, propose: async (each) => commit(each) });
-  notes.processStarted();
-  await time.pass(60_000);
-  expect(notes.awaitedClients([DISK])).toHaveLength(1);
-  await api('disconnectClients', { name: 'disk' });
-  expect(notes.awaitedClients([DISK])).toEqual([]);
+  clients.begin([DISK]);
+  expect(await timeRevert()).toBeLessThan(5000);
+  clients.begin([DISK]);
+  await note(slow, 'n3', clients.awaitedVolumes());
+  expect(await timeRevert()).toBeGreaterThan(10_000);
 });
 
 test.each([

@@ -1,12 +1,11 @@
 /** The name by which a writer has attached leads to its volume, and to no other. */
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { attachGuest } from '../../../chaos/sim/model/cluster/guest.ts';
-import { nextTurn, silentLog } from '../../../src/base/index.ts';
+import { nextTurn } from '../../../src/base/index.ts';
 import { updateKnown } from '../../../src/recovery/registry-backup/update-known.ts';
-import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/awaited-writers.ts';
-import { NamedWriters } from '../../../src/services/nbd-clients/named-writers.ts';
+import { AWAIT_WRITER_MS } from '../../../src/services/nbd-clients/client-table.ts';
 import { MIB } from '../../registry/harness.ts';
+import { newMachine, startWriters } from '../nbd-clients/support.ts';
 import { DISK, newSlowCluster } from '../slow-cluster.ts';
 
 const RESERVED = { code: 'in-use', message: expect.stringMatching(/"disk" is reserved for a client .* at node n3/) };
@@ -194,25 +193,15 @@ test.each([
   ['not after a reboot', { bootId: 'next' }, [false, false]],
   ['after a reboot if it used TCP', { bootId: 'next', tcp: true }, [true, false]],
 ])('a new data process awaits a writer %s', async (_, situation, expected) => {
-  const { cluster, commit, registry, livenessOf, attach, rename, isReserved } = await withGuest();
+  const slow = await withGuest();
+  const { cluster, commit, livenessOf, attach, rename, isReserved } = slow;
   if ('sticky' in situation)
     commit({ type: 'openFirmly', id: DISK, ...livenessOf('n3'), shared: false, sticky: true, force: false });
   commit({ type: 'grantAccess', id: DISK, grant: { client: 'host7', readOnly: false, snapshots: false } });
   if ('tcp' in situation) await attach('n3', 'disk', 'host7');
   await rename('disk', 'old');
   cluster.kill('n3');
-  const clock = new ManualClock();
-  new NamedWriters({
-    node: 'n3',
-    bootId: situation.bootId,
-    recordOf: (id) => registry.byId(id),
-    livenessEpoch: () => livenessOf('n3').livenessEpoch,
-    propose: async (command) => commit(command),
-    processExists: () => true,
-    reconnectsByItself: () => true,
-    clock,
-    log: silentLog,
-  }).begin([registry.byId(DISK)!]);
+  const { clock } = startWriters({ ...newMachine(), bootId: situation.bootId }, slow);
   for (const reserved of expected) {
     clock.advance(AWAIT_WRITER_MS - 1);
     await nextTurn();

@@ -81,6 +81,7 @@ export class DataProcess {
       activate: ({ livenessEpoch, ...table }) => {
         notices.liveness({ livenessEpoch });
         notices.table(table);
+        this.services.clients.begin();
         this.services.writers.begin(table.volumes);
       },
       clients: ({ id }) => volumes.stats([id]).flatMap(({ clients }) => Array<string>(clients).fill('guest')),

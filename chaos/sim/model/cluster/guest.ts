@@ -4,8 +4,8 @@ import type { DataProcess } from './data-process.ts';
 
 /** With `certificate`, the client uses TLS. */
 export async function attachGuest({ devices, services }: DataProcess, name: string, certificate?: string) {
-  const { volumes, writers } = services;
-  const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), writers };
+  const { volumes, writers, clients } = services;
+  const registry = { catalog: volumes.catalog, current: devices.afterBarrier.bind(devices), writers, clients };
   const exports = new ClientExports(devices, registry, certificate, {
     isLocal: certificate === undefined,
     pid: null,
