@@ -206,6 +206,8 @@ export class ClientRequests implements Sender {
   private async prepareRead({ offset, length }: VolumeIo): Promise<void> {
     const { client, isHostDevice } = this.connection;
     const { sizeBytes } = this.volume.record;
+    // After a restart of the node, a starting guest that was not saved would continue its predecessor's connection.
+    if (offset === 0 && client.countsReads === null) await this.connection.save();
     client.countsReads ??=
       countsReads(isHostDevice, sizeBytes) && countsReads(isHostDevice, sizeBytes, await this.readFirstSector());
     if (!client.countsReads) return;

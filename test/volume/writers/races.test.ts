@@ -4,6 +4,7 @@ import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { wrap } from '../../../chaos/sim/ownership/bugs/bug.ts';
 import { BLOCK_BYTES } from '../../../chaos/sim/ownership/cluster.ts';
 import { flush, read, write } from '../../../chaos/sim/ownership/io.ts';
+import { pause } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import type { StoredClient } from '../../../src/services/nbd-clients/client-file.ts';
 import { ClientTable } from '../../../src/services/nbd-clients/client-table.ts';
@@ -13,12 +14,18 @@ const tables = new Map<string, ClientTable>();
 const stored = new Map<string, readonly StoredClient[]>();
 const clock = new ManualClock();
 let lastId = 0;
+let saveMs = 0;
 
 function startTable(node: string): ClientTable {
-  const table = new ClientTable({
+  const table: ClientTable = new ClientTable({
     storage: {
-      read: () => structuredClone(stored.get(node) ?? []),
-      write: async (clients) => void stored.set(node, structuredClone(clients)),
+      start: () => read(device, 0),
+    read: () => structuredClone(stored.get(node) ?? []),
+      write: async (clients) => {
+        const copy = structuredClone(clients);
+        if (saveMs > 0) await pause(cluster.host.clock, saveMs);
+        if (tables.get(node) === table) stored.set(node, copy);
+      },
     },
     processes: { exists: () => false, startOf: () => null, reconnectsByItself: () => false },
     recordOf: (id) => cluster.registry.byId(id),
@@ -49,6 +56,7 @@ async function connect(node: string, host: number) {
     connection.depart({ isVoluntary, hasWritten: false });
   };
   return {
+    start: () => read(device, 0),
     read: () => read(device, BLOCK_BYTES),
     write: (value: number, block = 1) => write(device, block * BLOCK_BYTES, value),
     flush: () => flush(device),
@@ -62,6 +70,7 @@ const REFUSED = { code: 'read-only' };
 
 beforeEach(async () => {
   stored.clear();
+  saveMs = 0;
   const contextOf = (node: string) => ({ level: () => LATEST_LEVEL, clients: startTable(node) });
   startCluster(['a', 'b', 'c'], { fence: 'guard', isExact: true, contextOf });
   // Large enough for reads to count.
@@ -84,6 +93,21 @@ describe('the successor of a crashed guest', () => {
     cluster.restore('a', 'b');
     await cluster.until(abandoned);
     await cluster.until(successor.write(2));
+  });
+
+  it("does not inherit that guest's ticket if the node restarts after its first read", async () => {
+    const crashed = await connect('b', 1);
+    await cluster.until(crashed.read());
+    crashed.loseConnection();
+    const other = await connect('a', 2);
+    await cluster.until(other.write(2));
+    other.crash();
+    clock.advance(100);
+    saveMs = 200;
+    await cluster.until((await connect('b', 1)).start());
+    cluster.kill('b');
+    cluster.startNode('b');
+    await cluster.until((await connect('b', 1)).write(3));
   });
 
   it('gets a valid ticket while a forwarded write of that guest waits for free space', async () => {
