@@ -3,7 +3,7 @@ import { expect } from 'vitest';
 import type { VolumeInfoView } from '../../../src/api/admin.ts';
 import type { RestoredVolume } from '../../../src/api/backups/restore-views.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
-import { temporaryDirectory } from '../support/clients.ts';
+import { pipeline, temporaryDirectory } from '../support/clients.ts';
 import { newCluster, upArguments } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { atTestEnd } from '../support/processes.ts';
@@ -13,10 +13,10 @@ const PAGE = new Uint8Array(4096).fill(1);
 
 daemonTest('an upgrade keeps shared disks writable, and later refusals are reported', async () => {
   const cluster = await newCluster();
-  await cluster.up('--keep-level', ...(await upArguments({ nodes: 2 })));
+  await cluster.up('--keep-level', ...(await upArguments({ nodes: 3 })));
   const admin = cluster.admin('n1');
   const textOf = async (...args: string[]) => {
-    const { stdout, stderr } = await cluster.cli(args);
+    const { stdout, stderr } = await pipeline(cluster, 'archipelago "$@"', ...args);
     return stdout + stderr;
   };
   // This process is a separate client at each node.
