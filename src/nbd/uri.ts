@@ -65,6 +65,11 @@ export function unixNbdUri(socket: string, exportName = ''): string {
   return `nbd+unix:///${encodeURIComponent(exportName)}?socket=${encodeURIComponent(socket).replaceAll('%2F', '/')}`;
 }
 
+/** Returns the URI of another export of the same server. */
+export function withExportName(uri: string, exportName: string): string {
+  return uri.replace(/^([^/]*\/\/[^/?#]*)[^?#]*/, (_, server) => `${server}/${encodeURIComponent(exportName)}`);
+}
+
 function decode(text: string, uri: string): string {
   try {
     return decodeURIComponent(text);

@@ -450,7 +450,7 @@ export const volumeOperations = {
         format: z
           .enum(['uri', 'qemu', 'libvirt', 'ganeti'])
           .optional()
-          .describe("return this program's configuration as `uri`, as `volume uri --format` does"),
+          .describe('return what `volume uri --format` prints; without it, the URIs have the requested name or id'),
         pinned: queryFlag(z, 'name the ids of the volume and the cluster'),
         guest: queryFlag(z, 'use the guest export, for a client that reconnects'),
         bound: queryFlag(z, "use the guest export, bound to the node's sticky open"),

@@ -1,6 +1,7 @@
 /** Client configuration snippets that attach a volume and reconnect after a node restart. */
-import { ArchipelagoError, crc32, escapeJsonControls, NOT_IN_XML } from '../../base/index.ts';
-import { parseNbdUri } from '../../nbd/uri.ts';
+import { ArchipelagoError, crc32, escapeJsonControls, NOT_IN_XML, type VolumeId } from '../../base/index.ts';
+import { parseNbdUri, withExportName } from '../../nbd/uri.ts';
+import { clusterExportName, pinnedExportName, volumeOf } from './export-names.ts';
 
 export const ATTACH_FORMATS = ['uri', 'qemu', 'libvirt', 'ganeti'] as const;
 export type AttachFormat = (typeof ATTACH_FORMATS)[number];
@@ -11,6 +12,32 @@ const QEMU_CREDENTIALS = 'tls0';
 /** Chooses among a node's Unix socket URIs. libvirt and Ganeti reuse a disk's URI on the target of a migration. */
 export function localUriFor(format: AttachFormat, uri: string, commonUri: string | null | undefined): string {
   return format === 'libvirt' || format === 'ganeti' ? (commonUri ?? uri) : uri;
+}
+
+/** The volume or snapshot that a URI leads to. */
+export interface AttachTarget {
+  readonly id: string;
+  readonly clusterId: string;
+  readonly readOnly: boolean;
+  readonly replaced?: object | undefined;
+}
+
+/**
+ * Returns the URI with an export by which a reconnecting guest cannot reach another volume. A plain name stays only
+ * where the node recognizes such a guest, which is by its process, and if it may write. A plain URI is for tools, and
+ * keeps its name. `followsName` asks for that in a definition too.
+ */
+export function protectedUri(uri: string, format: AttachFormat, target: AttachTarget, followsName = false): string {
+  const { id, clusterId, readOnly, replaced } = target;
+  const address = parseNbdUri(uri);
+  const { exportName: name } = address;
+  if (volumeOf(name) !== name) return uri;
+  const isLocal = 'socket' in address;
+  // A replaced volume is served only by its name.
+  const mayUseId = format !== 'uri' && !followsName && replaced === undefined;
+  if (name === `id:${id}` || (mayUseId && (!isLocal || readOnly)))
+    return withExportName(uri, pinnedExportName(Number(id) as VolumeId, clusterId));
+  return isLocal ? uri : withExportName(uri, clusterExportName(name, clusterId));
 }
 
 /**

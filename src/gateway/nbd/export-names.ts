@@ -22,7 +22,12 @@ const GUEST = /^guest\/(id:\d+)\/([^/]+)(?:\/(\d+))?$/;
 const RESCUE = /^rescue\/(id:\d+)$/;
 
 export function pinnedExportName(id: VolumeId, clusterId: string): string {
-  return `pinned/id:${id}/${clusterId}`;
+  return clusterExportName(`id:${id}`, clusterId);
+}
+
+/** The export follows the volume's name, but only within the cluster. */
+export function clusterExportName(volume: string, clusterId: string): string {
+  return `pinned/${volume}/${clusterId}`;
 }
 
 export function guestExportName(id: VolumeId, clusterId: string, opening: number | null = null): string {

@@ -4,7 +4,7 @@ import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, refuseReplaced } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import { attachText, localUriFor } from '../../gateway/nbd/attaching.ts';
+import { attachText, localUriFor, protectedUri } from '../../gateway/nbd/attaching.ts';
 import { guestExportName, pinnedExportName } from '../../gateway/nbd/export-names.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -22,7 +22,10 @@ export async function volumeUri(
   const exportName = chooseExport(cluster, clusterId, record, request);
   const reconnectSeconds = Math.ceil(ioTimeoutMs / 1000);
   const readOnly = record.kind === 'snapshot' || record.replaced !== undefined;
-  const format = (uri: string) => attachText(query.format ?? 'uri', uri, reconnectSeconds, readOnly);
+  const target = { id: String(record.id), clusterId, readOnly, replaced: record.replaced };
+  // Without a format, the caller builds its own export from the URI, as `volume map` does.
+  const format = (uri: string) =>
+    query.format ? attachText(query.format, protectedUri(uri, query.format, target), reconnectSeconds, readOnly) : uri;
   const commonUri = nbdAlias && unixNbdUri(nbdAlias, exportName);
   return {
     uri: format(localUriFor(query.format ?? 'uri', unixNbdUri(nbdSocket, exportName), commonUri)),

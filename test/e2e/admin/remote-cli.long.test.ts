@@ -69,7 +69,7 @@ describe('the CLI with ARCHIPELAGO_URL', () => {
     });
     expect([checked.status, checked.stderr]).toEqual([0, '']);
     expect((await run('job ls', { ARCHIPELAGO_TOKEN: readerToken })).stdout).toMatch(/check +disk +done .* ops /);
-    expect((await run('volume uri disk')).stdout).toBe(`nbd://${nbdAddress}/disk\n`);
+    expect((await run('volume uri disk')).stdout).toContain(`nbd://${nbdAddress}/pinned%2Fdisk%2F`);
     expect(await cluster.json('volume', 'uri', 'disk')).toEqual({ uri: cluster.uri('disk', 'n1') });
 
     const volumes = await cluster.admin('n1').request('listVolumes');

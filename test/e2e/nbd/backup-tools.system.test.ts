@@ -134,7 +134,7 @@ requireTools(['nbdsh', 'nbdcopy', 'nbdinfo', 'qemu-img', 'qemu-io', 'openssl'])(
     // The server's directory has the authority, but no client certificate.
     expect(await qemu(uri, tls.server, 'length')).toContain("can't open");
     for (const name of ['other', `id:${other.id}`, 'device/other'])
-      expect(await qemu(uri.replace(/web$/, name), tls.client, 'length')).toContain("that client 'host7' may access");
+      expect(await qemu(uri.replace(/[^/]*$/, name), tls.client, 'length')).toContain("that client 'host7' may access");
     expect(await update('web@1', 'web', tls.uri('web'))).toBe(8 * MIB + 65_536);
 
     await cluster().json('volume', 'import', tls.uri('web'), 'copy');

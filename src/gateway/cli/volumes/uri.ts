@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import { refuseReplaced, replacedError } from '../../../base/index.ts';
 import { warn } from '../../../terminal/output.ts';
-import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor } from '../../nbd/attaching.ts';
+import { ATTACH_FORMATS, type AttachFormat, attachText, localUriFor, protectedUri } from '../../nbd/attaching.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { checkedName } from '../options/volume-names.ts';
 import { remoteUri, requireTcpUri } from './remote-uri.ts';
@@ -11,7 +11,7 @@ interface UriOptions {
   readonly node?: string;
   readonly format: AttachFormat;
   readonly tcp?: true;
-  readonly pinned?: true;
+  readonly pinned?: boolean;
   readonly guest?: true;
   readonly bound?: true;
 }
@@ -36,6 +36,8 @@ export function addUriCommand(volume: Command, session: CliSession): void {
       "formats enable reconnection: `qemu` is for -blockdev, `libvirt` for a domain's XML, and `ganeti` " +
       "for Ganeti's KVM parameters. Add --guest wherever QEMU reconnects, so that the disk can grow online. Omit it " +
       'for a plain URI and for libvirt before 9.2: growth would end their I/O. ' +
+      'A definition by name leads a starting guest to whichever volume has the name. A definition for TCP or of a ' +
+      'snapshot is pinned, because the node cannot recognize its guest when that reconnects. ' +
       "With ARCHIPELAGO_URL, the URI names the node's TCP address if it has one. " +
       'With TLS, the QEMU configuration refers to a tls-creds-x509 object with the id tls0.',
     options: [
@@ -45,6 +47,10 @@ export function addUriCommand(volume: Command, session: CliSession): void {
         '--pinned',
         'name the ids of the volume and the cluster, so that the client never reaches another volume',
       ),
+      new Option('--no-pinned', 'keep the name, also in a definition for TCP or of a snapshot').conflicts([
+        'guest',
+        'bound',
+      ]),
       new Option('--guest', 'like --pinned, and make QEMU reconnect when the volume has grown'),
       new Option('--bound', "like --guest, and serve the export only during the node's current sticky open").implies({
         guest: true,
@@ -63,7 +69,12 @@ export function addUriCommand(volume: Command, session: CliSession): void {
       if (response.replaced) warn([`${replacedError(volume)!.message}; this export is read-only`]);
       const view = { ...response, uri: localUriFor(format, response.uri, response.commonUri) };
       const plain = options.tcp ? requireTcpUri(view) : node.isRemote ? await remoteUri(node, view, clock) : view.uri;
-      const uri = attachText(format, plain, view.reconnectSeconds, view.readOnly);
+      const uri = attachText(
+        format,
+        protectedUri(plain, format, view, pinned === false),
+        view.reconnectSeconds,
+        view.readOnly,
+      );
       const warning = guest && !view.readOnly ? RECONNECT_WARNINGS[format] : undefined;
       if (warning !== undefined) warn([warning]);
       return { json: { uri }, text: uri };

@@ -1,7 +1,7 @@
 /** The output of `volume uri --format` is valid for its target program, for any volume name. */
 import { expect, it } from 'vitest';
-import { attachText } from '../../../../src/gateway/nbd/attaching.ts';
-import { unixNbdUri } from '../../../../src/nbd/uri.ts';
+import { attachText, protectedUri } from '../../../../src/gateway/nbd/attaching.ts';
+import { parseNbdUri, unixNbdUri } from '../../../../src/nbd/uri.ts';
 
 const NAME = `o'neil, "ö" & <co>`;
 const URI = unixNbdUri('/run/a b/nbd.sock', NAME);
@@ -51,4 +51,43 @@ it.each([true, false])('marks only a read-only export as such (%s)', (readOnly) 
 it('passes the trims of a guest on', () => {
   expect(attachText('libvirt', URI, 1)).toContain("<driver name='qemu' type='raw' discard='unmap'/>");
   expect(JSON.parse(attachText('qemu', URI, 1))).toMatchObject({ discard: 'unmap' });
+});
+
+const VOLUME = { id: '7', clusterId: 'c', readOnly: false };
+const TARGETS = {
+  volume: VOLUME,
+  snapshot: { ...VOLUME, readOnly: true },
+  replaced: { ...VOLUME, readOnly: true, replaced: {} },
+};
+const SERVERS = {
+  unix: (path: string) => `nbd+unix:///${path}?socket=/s`,
+  tls: (path: string) => `nbds://[::1]:1/${path}`,
+};
+
+it.each([
+  ['volume', 'unix', 'uri', NAME, NAME],
+  ['volume', 'unix', 'qemu', NAME, NAME],
+  ['volume', 'unix', 'uri', 'id:7', 'pinned/id:7/c'],
+  ['volume', 'unix', 'ganeti', 'id:7', 'pinned/id:7/c'],
+  ['volume', 'tls', 'uri', NAME, `pinned/${NAME}/c`],
+  ['volume', 'tls', 'uri', 'id:7', 'pinned/id:7/c'],
+  ['volume', 'tls', 'libvirt', NAME, 'pinned/id:7/c'],
+  ['volume', 'tls', 'qemu', 'guest/id:7/c/2', 'guest/id:7/c/2'],
+  ['volume', 'tls', 'uri', 'pinned/id:7/c', 'pinned/id:7/c'],
+  ['snapshot', 'unix', 'uri', NAME, NAME],
+  ['snapshot', 'unix', 'qemu', NAME, 'pinned/id:7/c'],
+  ['replaced', 'unix', 'qemu', NAME, NAME],
+  ['replaced', 'tls', 'qemu', NAME, `pinned/${NAME}/c`],
+] as const)('gives a %s over %s, as %s of %s, the export %s', (kind, server, format, name, exportName) => {
+  const uri = SERVERS[server](encodeURIComponent(name));
+  expect(parseNbdUri(protectedUri(uri, format, TARGETS[kind]))).toEqual({ ...parseNbdUri(uri), exportName });
+});
+
+it('keeps the name on request, but never prints an id or a TCP export without the cluster', () => {
+  const exportOf = (uri: string) => parseNbdUri(protectedUri(uri, 'qemu', TARGETS.snapshot, true)).exportName;
+  expect([SERVERS.unix('a'), SERVERS.tls('a'), SERVERS.unix('id:7')].map(exportOf)).toEqual([
+    'a',
+    'pinned/a/c',
+    'pinned/id:7/c',
+  ]);
 });

@@ -43,9 +43,10 @@ export function ConnectCard({ volume, owner }: { volume: Target; owner: string |
   const choseGuest = useSignal<boolean | undefined>(undefined);
   const nodes = cluster.value?.nodes.filter(({ up }) => up).map(({ name }) => name) ?? [];
   const node = [chosenNode.value, owner].find((name) => name !== undefined && nodes.includes(name)) ?? nodes[0];
-  const needsId = !isSnippetName(volume.name);
-  const name = needsId || prefersId.value ? `id:${volume.id}` : volume.name;
   const offersGuest = use.value === 'qemu' || use.value === 'libvirt';
+  // The definition of a snapshot is always pinned.
+  const needsId = !isSnippetName(volume.name) || (offersGuest && volume.kind === 'snapshot');
+  const name = needsId || prefersId.value ? `id:${volume.id}` : volume.name;
   const guest = offersGuest && (choseGuest.value ?? use.value === 'qemu');
   const request = { volume, name, use: use.value, node, guest };
   const snippet = useResource((signal) => snippetFor(request, signal), [name, use.value, node, guest]);
