@@ -138,6 +138,7 @@ function setsManyWriters(command: Command): boolean {
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
   if (setsManyWriters(command)) return FEATURES.oneWriter;
+  if (command.type === 'resize' && command.keepsClients) return FEATURES.oneWriter;
   if (hasBasis(command)) return Math.max(PAST_FEATURES.basis, COMMANDS[command.type].level);
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return PAST_FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))

@@ -267,7 +267,7 @@ export const volumeRecord = z.strictObject({
   neverHadAccount: z.literal(true).optional(),
   /** Set while several clients may write, as for a cluster file system. */
   manyWriters: z.literal(true).optional(),
-  /** The number of reverts from level 8. Each voids the tickets of all clients. */
+  /** From level 8, grows with whatever may roll the data back: a revert, a shrink, a recovery or an accepted loss. */
   resets: counter.optional(),
 });
 

@@ -71,7 +71,7 @@ export const FATES = {
 
       root: ['keep', 'update', 'omit', pageRef],
       reverted: ['keep', 'update', 'omit', same('snapshotId', 'epoch', 'logId')],
-      resets: ['keep', 'update', 'omit'],
+      resets: ['reset', 'reset', 'omit'],
       logEnd: ['keep', 'update', 'omit', same('segment', 'length')],
       lostWrites: ['keep', 'copy', 'omit', same('epoch', 'noticedAt', 'told')],
       gcScope: ['keep', 'ignore', 'omit', gcScope],

@@ -62,6 +62,7 @@ export const adoptionCommands = {
         openGenerations: [],
         reservation: null,
         zeroFromBytes: null,
+        ...(volume.kind === 'volume' && countReset(state.level, volume, first)),
       };
       const { writers: _, ...adopted } = volume;
       return state.putVolume({ record: { ...adopted, ...unused, epoch, clean: isSnapshot }, acquired: null });

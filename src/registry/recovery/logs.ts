@@ -4,11 +4,12 @@
  * and a log that ends earlier is corrupt.
  */
 
-import { PAST_FEATURES } from '../../base/index.ts';
+import { PAST_FEATURES, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { mutableVolume, ownedVolume, refusal, staleEpoch, update } from '../lookup.ts';
 import { epoch, type LogEnd, logEnd, type VolumeRecord, volumeId, volumeRecord } from '../records.ts';
 import { doubtOf, LOG_IS_MISSING } from '../volumes/doubt.ts';
+import { countReset } from '../volumes/writers.ts';
 import { INCARNATION_RANGE, incarnationOf } from './recovery.ts';
 
 /**
@@ -38,7 +39,10 @@ export const logCommands = {
       if (volume.record.kind !== 'volume')
         throw refusal('invalid-argument', 'the object index is no volume', 'archipelago objects repair');
       if (epoch !== volume.record.epoch) throw staleEpoch(volume.record, epoch);
-      return update(state, volume, { logEnd: null });
+      if (!supports(state.level, 'oneWriter')) return update(state, volume, { logEnd: null });
+      // The volume may return to earlier data, as in a revert.
+      const disconnected = { count: (volume.record.disconnected?.count ?? 0) + 1, client: null };
+      return update(state, volume, { logEnd: null, disconnected, ...countReset(state.level, volume.record) });
     },
     PAST_FEATURES.logEnds,
   ),

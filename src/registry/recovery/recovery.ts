@@ -10,6 +10,7 @@ import { INCARNATION_RANGE, incarnationOf } from '../incarnations.ts';
 import { refusal } from '../lookup.ts';
 import { withoutOwner } from '../ownership/ownerships.ts';
 import { counter, gcRecord, type VolumeRecord } from '../records.ts';
+import { countReset } from '../volumes/writers.ts';
 
 export { INCARNATION_RANGE, incarnationOf };
 
@@ -49,6 +50,8 @@ export const recoveryCommands = {
           zeroFromBytes: null,
           epoch: Math.max(record.epoch, first) as Epoch,
           clean: false,
+          // The store may be an earlier copy. A guest may also have seen a reset that this registry lacks.
+          ...countReset(state.level, record, first),
         };
         state.putVolume({ record: recovered, acquired: null });
       }

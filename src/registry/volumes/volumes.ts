@@ -199,12 +199,13 @@ export const volumeCommands = {
 
   /**
    * `epoch` must be the volume's latest epoch. For a volume without an owner, this command is the whole resize. Growing
-   * is refused while `zeroFromBytes` is set: the owner must clear it first.
+   * is refused while `zeroFromBytes` is set: the owner must clear it first. A shrink counts as a reset, because a
+   * disconnected guest would find zeros after a later growth, unless it is forced and `keepsClients`.
    */
   resize: command(
-    { id: volumeId, epoch, sizeBytes: size, shrink: z.boolean() },
+    { id: volumeId, epoch, sizeBytes: size, shrink: z.boolean(), keepsClients: z.literal(true).exactOptional() },
     volumeRecord,
-    (state, { id, epoch, sizeBytes, shrink }) => {
+    (state, { id, epoch, sizeBytes, shrink, keepsClients }) => {
       const volume = writableVolume(state, id);
       const { record } = volume;
       if (epoch !== record.epoch) throw staleEpoch(record, epoch);
@@ -226,6 +227,7 @@ export const volumeCommands = {
       return update(state, volume, {
         sizeBytes,
         zeroFromBytes: Math.min(record.zeroFromBytes ?? sizeBytes, sizeBytes),
+        ...(keepsClients || record.importer !== null ? {} : countReset(state.level, record)),
       });
     },
   ),

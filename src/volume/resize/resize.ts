@@ -1,5 +1,5 @@
 /** The owner's part of a resize. */
-import { ArchipelagoError, withTimeout } from '../../base/index.ts';
+import { ArchipelagoError, supports, withTimeout } from '../../base/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { ownFor, refuseClients, waitForDetach } from '../operations.ts';
@@ -54,7 +54,11 @@ function commitSize(
           volume.clients + otherClients(),
           'with --force they get errors beyond the new end',
         );
-      await context.registry.propose<'resize'>({ type: 'resize', id, epoch, sizeBytes, shrink });
+      // `force` spares attached clients, which get errors beyond the new end, but not a disconnected one.
+      const hasClients = volume.clients + otherClients() > 0;
+      const keepsClients = force && hasClients && supports(context.level?.() ?? 0, 'oneWriter');
+      const resize = { type: 'resize', id, epoch, sizeBytes, shrink, ...(keepsClients && { keepsClients }) } as const;
+      await context.registry.propose<'resize'>(resize);
       return true;
     });
   });
