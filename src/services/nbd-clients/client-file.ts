@@ -15,6 +15,8 @@ import { MARKS } from '../../volume/index.ts';
 
 const FORMAT_VERSION = 2;
 const FILE = 'writers.json';
+/** The clients are encoded in this many groups, by their volume. */
+const GROUPS = 64;
 
 /** Stands for any volume of another cluster. Real ids start at 1. */
 export const FOREIGN_VOLUME = 0 as VolumeId;
@@ -42,7 +44,7 @@ const link = z.object({
 });
 
 const storedClient = z.object({
-  volume: z.int(),
+  volume: z.int().nonnegative(),
   identity,
   links: z.array(link),
   /** The number of the volume's disconnect orders that were applied to it. */
@@ -105,7 +107,7 @@ export class ClientFile implements ClientStorage {
   private readonly options: ClientFileOptions;
   private readonly path: string;
   /** With thousands of clients, encoding all of them for each write would delay the I/O of guests. */
-  private readonly encoded = new WeakMap<StoredClient, Buffer>();
+  private readonly groups: { readonly clients: StoredClient[]; readonly json: Buffer }[] = [];
   private copyPath: string | undefined;
   private hadRemote = false;
 
@@ -162,13 +164,22 @@ export class ClientFile implements ClientStorage {
 
   private encode(clients: readonly StoredClient[]): Buffer {
     const { bootId, clusterId } = this.options;
-    const parts = clients.map((client) => {
-      const part = this.encoded.get(client);
-      return part ?? this.encoded.set(client, Buffer.from(`,${JSON.stringify(client)}`)).get(client)!;
-    });
+    const groups = Array.from({ length: GROUPS }, (): StoredClient[] => []);
+    for (const client of clients) groups[client.volume % GROUPS]!.push(client);
+    const parts = groups.flatMap((group, place) => (group.length === 0 ? [] : this.encodeGroup(group, place)));
     if (parts[0] !== undefined) parts[0] = parts[0].subarray(1);
     const header = JSON.stringify({ formatVersion: FORMAT_VERSION, bootId, clusterId }).slice(0, -1);
     return Buffer.concat([Buffer.from(`${header},"clients":[`), ...parts, Buffer.from(']}')]);
+  }
+
+  /** Returns the elements of a JSON array, each with a leading comma. */
+  private encodeGroup(clients: StoredClient[], place: number): Buffer {
+    const last = this.groups[place];
+    const isSame = last?.clients.length === clients.length && clients.every((each, at) => each === last.clients[at]);
+    if (isSame) return last.json;
+    const json = Buffer.from(`,${JSON.stringify(clients).slice(1, -1)}`);
+    this.groups[place] = { clients, json };
+    return json;
   }
 }
 

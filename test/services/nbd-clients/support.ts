@@ -93,7 +93,7 @@ export function startWriters(
   resume?: (table: ClientTable) => void,
 ) {
   const recordOf = (id: VolumeId) => registry.byId(id);
-  const node = newTable(machine, {
+  const { table, clock, kill, pass } = newTable(machine, {
     recordOf,
     onNameChange: (id, link, event) => writers.update(id, link, event),
     hasStickyOpen: (id) => recordOf(id)?.hold?.holders.some(({ sticky }) => sticky) === true,
@@ -101,15 +101,15 @@ export function startWriters(
   const writers: NamedWriters = new NamedWriters({
     node: 'n3',
     bootId: machine.bootId,
-    clients: node.table,
+    clients: table,
     recordOf,
     livenessEpoch: () => livenessOf('n3').livenessEpoch,
     propose: async (command) => commit(command),
-    clock: node.clock,
+    clock,
     log: silentLog,
   });
-  node.table.begin();
-  resume?.(node.table);
+  table.begin();
+  resume?.(table);
   writers.begin([...registry.volumes()]);
-  return { ...node, writers };
+  return { table, clock, kill, pass, writers };
 }
