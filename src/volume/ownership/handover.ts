@@ -86,7 +86,8 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       throw notAcceptedError(to.name, error);
     });
     const steps = new StepTimes(context);
-    assert(volume.ownership !== null, 'a volume served here is owned');
+    // The ownership may have ended during the wait for the link.
+    if (volume.ownership === null) throw new ArchipelagoError('stale-epoch', 'the volume has moved meanwhile');
     const sender = new HandOverSender(link, volume.record.id, served, volume.ownership, placed);
     // A long sync may precede a message.
     const release = link.hold();
