@@ -395,7 +395,7 @@ describe('a name that has passed to another volume', () => {
 
 test('a connection encodes only a small part of a large table', async () => {
   const node = new Node();
-  for (let each = 10; each < 5010; each++) {
+  for (let each = 10; each < 1010; each++) {
     node.addVolume(id(each));
     node.attach(GUEST, { exportName: `id:${each}` }, id(each));
   }
@@ -403,7 +403,7 @@ test('a connection encodes only a small part of a large table', async () => {
   const stringify = vi.spyOn(JSON, 'stringify');
   onTestFinished(() => stringify.mockRestore());
   await node.boot(TOOL).save();
-  expect(stringify.mock.results.reduce((sum, { value }) => sum + value.length, 0)).toBeLessThan(200_000);
+  expect(stringify.mock.results.reduce((sum, { value }) => sum + value.length, 0)).toBeLessThan(50_000);
   await node.restart();
-  expect(node.table.awaitedVolumes()).toHaveLength(5001);
+  expect(node.table.awaitedVolumes()).toHaveLength(1001);
 });

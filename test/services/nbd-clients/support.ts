@@ -27,7 +27,7 @@ export function newMachine() {
   };
 }
 
-export type Machine = ReturnType<typeof newMachine>;
+type Machine = ReturnType<typeof newMachine>;
 
 let lastNumber = 0;
 
