@@ -19,7 +19,16 @@ export interface Disk {
  * Alternatively, raw QEMU options that define a disk named `disk`. Without `hasWriteCache`, each write is acknowledged
  * only when it is durable.
  */
-export type DiskOptions = Disk | { readonly options: readonly string[]; readonly hasWriteCache?: true };
+export type DiskOptions = Disk | RawOptions;
+
+export interface RawOptions {
+  readonly options: readonly string[];
+  readonly hasWriteCache?: true;
+  /** Replaces the virtio-blk device. */
+  readonly device?: string;
+  /** Replaces the system's QEMU. */
+  readonly command?: readonly string[];
+}
 
 const WRITE_THROUGH = { device: 'virtio-blk-pci,id=virtio,write-cache=off', backend: 'virtio/virtio-backend' };
 /** QEMU would turn the write cache of a virtio disk off, because the BIOS's driver cannot flush. */
@@ -45,11 +54,12 @@ export class Machine {
   readonly serial: { readonly text: string; readonly atMs: number }[] = [];
   /** The number of lines completed on this machine. */
   lines = 0;
+  /** QEMU's standard error. */
+  errors = '';
   private readonly child: ChildProcess;
   private readonly backend: string;
   private readonly closed: Promise<unknown>;
   private qmp!: Socket;
-  private errors = '';
   private readonly pending: ((message: QmpMessage) => void)[] = [];
   private readonly events: QmpMessage[] = [];
 
@@ -81,15 +91,17 @@ export class Machine {
   ): Promise<Machine> {
     const qmpSocket = join(directory, `${name}.qmp`);
     const controller = 'hasWriteCache' in disk ? WRITE_BACK : WRITE_THROUGH;
+    const { device = controller.device, command = ['qemu-system-x86_64'] } = 'options' in disk ? disk : {};
     const child = spawn(
-      'qemu-system-x86_64',
+      command[0]!,
       [
+        ...command.slice(1),
         ...['-nodefaults', '-no-user-config', '-display', 'none', '-machine', 'pc,accel=tcg'],
         ...(linux
           ? ['-m', '256', '-kernel', linux.kernel, '-initrd', linux.initrd, '-append', SHELL_BOOT_OPTIONS]
           : ['-m', '16']),
         ...optionsOf(disk),
-        ...['-device', `${controller.device},drive=disk,bootindex=${linux ? 1 : 0}`],
+        ...['-device', `${device},drive=disk,bootindex=${linux ? 1 : 0}`],
         ...['-chardev', 'stdio,id=serial,signal=off', '-serial', 'chardev:serial'],
         ...['-qmp', `unix:${qmpSocket},server=on,wait=off`],
         ...(incoming === null ? [] : ['-incoming', `unix:${incoming}`]),

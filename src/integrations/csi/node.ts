@@ -139,7 +139,8 @@ async function attach(
   const opening = hold.openings[node];
   if (opening === undefined)
     throw new StatusError(status.FAILED_PRECONDITION, `volume '${name}' is not published to node ${node}`);
-  const { device } = await devices.attach({ id, name, readOnly: isForReading(capability), opening });
+  const isForMount = capability.mount !== null;
+  const { device } = await devices.attach({ id, name, readOnly: isForReading(capability), opening, isForMount });
   return { volume, device };
 }
 

@@ -700,7 +700,7 @@ def attach_volume():
     known = record is not None and record["server"] == server and record["readOnly"] == "no"
     cluster = field(without_labels(text), "clusterId")
     known = known and record.get("clusterId") in (None, cluster)
-    device = record["device"] if known else new_device(own)
+    device = record["device"] if known and not may_be_refused(own) else new_device(own)
     if not device:
         device = placeholder_device() if record_action("attach")[0] in COPIES else ""
     elif has_minor_zero(device):
@@ -715,9 +715,25 @@ def attach_volume():
     print("%s\nkvm:%s" % (device, address.replace(",", ",,")))
 
 
+def may_be_refused(volume_id):
+    """Whether a device of the volume can no longer write, as after QEMU has written beside it."""
+    try:
+        text = ask("GET", volume("id:" + volume_id))
+    except Failure:
+        # The device itself does not depend on this request.
+        return False
+    if '"standing":"refused"' not in text and '"standing":"outdated"' not in text:
+        return False
+    import json
+
+    devices = [client for client in json.loads(text)["attached"] if client.get("isDevice")]
+    return any(device.get("standing") in ("refused", "outdated") for device in devices)
+
+
 def new_device(volume_id):
     try:
-        return run("volume", "map", "id:" + volume_id)
+        # Ganeti leaves idle devices on other hosts, and attaches before its `open` excludes other writers.
+        return run("volume", "map", "id:" + volume_id, "--incoming")
     except Failure as failure:
         if given.get("EXTP_ACCESS") != "userspace":
             raise

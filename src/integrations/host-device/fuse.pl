@@ -38,6 +38,7 @@ my $real_file;            # the path that the kernel shows for the file
 
 sub keep {
     forget();
+    end_predecessor();
     ($server, $size, $flags) = eval { connect_to_server($ATTACH_SECONDS) } or give_up(@{$@});
     connected();
     mount_file();
@@ -63,6 +64,14 @@ sub forget {
     my %pinned = map { $_ => scalar pin($_, '') } map {"/dev/$_"} grep {/^loop\d+$/} readdir $devices;
     remove_file();
     ioctl $pinned{$_}, $LOOP_CLR_FD, 0 for grep { $pinned{$_} && !has_identity($_, '') } keys %pinned;
+    return;
+}
+
+# The new device has another token, because it does not share the page cache of the old one.
+sub end_predecessor {
+    my %earlier = recorded() or return;
+    local @given{qw(server export)} = map { decoded($_) } @earlier{qw(server export)};
+    end_client();
     return;
 }
 
@@ -109,7 +118,7 @@ sub detach {
 # Does not wait for the end of the mount, of which any namespace may have a copy.
 sub leave {
     remove_file();
-    detached();
+    detached(%asked ? () : $server);
 }
 
 # For work on the device, which may need answers of this process. If that dies, the child must not keep the file system waiting.

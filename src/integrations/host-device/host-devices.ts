@@ -1,13 +1,7 @@
+import { randomBytes } from 'node:crypto';
 import type { Output } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import {
-  ArchipelagoError,
-  type Clock,
-  pause,
-  refuseReplaced,
-  retryUntil,
-  withoutTrailingSlashes,
-} from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, refuseReplaced, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../nbd/uri.ts';
 import { abortDevice } from './abort.ts';
 import { type HelperValues, signalHelper, startHelper } from './device-helper.ts';
@@ -73,6 +67,8 @@ export interface AttachRequest {
    * that volume.
    */
   readonly standsInFor?: string;
+  /** The node's guard protects a device that was created for a mount, even while it writes nothing. */
+  readonly isForMount?: boolean;
 }
 
 export interface HostDevices {
@@ -313,20 +309,20 @@ class HelperDevices implements HostDevices {
   }
 
   private valuesFor(
-    { id, name, readOnly, opening, standsInFor }: AttachRequest,
+    { id, name, readOnly, opening, standsInFor, isForMount }: AttachRequest,
     { uri, clusterId, replaced }: Output<'volumeUri'>,
   ): HelperValues {
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
+    // The node takes all connections with one token for one client. A successor gets it from the record.
+    const token = `${isForMount ? 'mount-' : ''}${randomBytes(12).toString('hex')}`;
     return {
       id,
       name,
       readOnly: readOnly ? 'yes' : 'no',
       directory: this.directory,
       server,
-      export: withoutTrailingSlashes(
-        ['device', target.exportName, opening, clusterId, replaced && 'replaced'].join('/'),
-      ),
+      export: ['device', target.exportName, opening, clusterId, replaced ? 'replaced' : '', token].join('/'),
       clusterId,
       ...(opening !== undefined && { opening: String(opening) }),
       ...(standsInFor !== undefined && { standsInFor }),

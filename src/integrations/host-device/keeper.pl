@@ -175,6 +175,8 @@ sub started {
 }
 
 sub detached {
+    my ($server) = @_;
+    end_client($server) if $device{driver};
     unlink "$record.starting", "$record.new", "$record.log", "$record.state", $record;
     exit 0;
 }

@@ -13,6 +13,7 @@ import { hasItsDevice } from './identity.ts';
 import { removeMountCopies } from './mount-copies.ts';
 import { releaseMountLock, takeMountLock } from './mount-locks.ts';
 import { mountAt, realPath, unmount } from './mounts.ts';
+import { type AttachedVolume, prepareWritableMap } from './other-writers.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { isOfOtherCluster, readIfPresent, readRecord } from './record.ts';
 import { findVolume } from './temporary-volumes.ts';
@@ -21,7 +22,7 @@ import { findVolume } from './temporary-volumes.ts';
 const RELEASE_TIMEOUT_MS = 20_000;
 
 export interface MountRequest {
-  readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
+  readonly volume: AttachedVolume & Pick<VolumeInfoView, 'labels'>;
   readonly path: string;
   /** If null, the existing file system, or ext4 for a blank volume. */
   readonly fileSystem: FileSystemName | null;
@@ -33,13 +34,15 @@ export async function mountMapped(
   admin: AdminClient,
   devices: HostDevices,
   request: MountRequest,
+  clock: Clock,
 ): Promise<{ device: string; driver: string }> {
   const api = admin.request;
   const { volume, readOnly } = request;
   const { id, name } = volume;
   if ((await mountAt(request.path)) === null) await mkdir(request.path, { recursive: true });
   const path = await realPath(request.path);
-  const before = (await devices.list()).find((each) => each.id === id);
+  const findMapped = async () => (await devices.list()).find((each) => each.id === id);
+  let before = await findMapped();
   if (before !== undefined && isOfOtherCluster(before, (await api('identity')).clusterId)) {
     const message = `${before.device} has the id of '${name}', but belongs to '${before.name}' of another cluster`;
     throw new ArchipelagoError('conflict', message, {
@@ -47,14 +50,26 @@ export async function mountMapped(
     });
   }
   await refuseUsed(devices, path, request, before);
-  const lock = readOnly ? null : await takeMountLock(api, volume, (before?.mounts.length ?? 0) > 0);
+  const isMounted = (before?.mounts.length ?? 0) > 0;
+  if (!readOnly && !isMounted) {
+    // This precedes the exclusive open, which would fail the writes of a guest on another node.
+    await prepareWritableMap({ api, clock, devices }, volume, 'mount');
+    before = await findMapped();
+  }
+  const lock = readOnly ? null : await takeMountLock(api, volume, isMounted);
   try {
     await makePrivateDirectory(devices.directory);
     // A device that is tied to the open fails permanently once the open is broken. A device from a plain `map` stays
     // untied.
     const isUntied = before !== undefined && (await readRecord(devices.directory, id))?.opening === null;
     const opening = isUntied ? undefined : lock?.opening;
-    const attached = await devices.attach({ id, name, readOnly, ...(opening !== undefined && { opening }) });
+    const attached = await devices.attach({
+      id,
+      name,
+      readOnly,
+      isForMount: true,
+      ...(opening !== undefined && { opening }),
+    });
     // Write the state files first, so that every mount is recorded.
     if (lock !== null) await writeFile(stateFileOf(devices, id, 'node'), admin.socketPath);
     await writeFile(stateFileOf(devices, id, 'mount'), path);
@@ -62,8 +77,7 @@ export async function mountMapped(
     await mountVolume(api, { ...request, path, device: attached.device, options: [] }, devices);
     return attached;
   } catch (error) {
-    const now = (await devices.list()).find((each) => each.id === id);
-    if (before === undefined && now !== undefined) {
+    if (before === undefined && (await findMapped()) !== undefined) {
       await unmountMapped(devices, id);
       await devices.detach(id);
     }

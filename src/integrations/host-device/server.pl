@@ -19,6 +19,23 @@ sub connect_to_server {
     return ($server, read_export($server, $deadline));
 }
 
+# Only NBD_CMD_DISC makes the node forget the client with the token in the export name, so this is for a device that
+# has ended. Without an idle connection it makes a new one. A missing or stalled node must not delay the end for long.
+sub end_client {
+    my ($server) = @_;
+    my ($patience_seconds, $disconnect) = (2, 2);
+    my $token = (split m{/}, $given{export} // '')[5];
+    return if !$token;
+    local $SIG{ALRM} = sub { die [$UNAVAILABLE, 'the node does not answer'] };
+    return eval {
+        alarm $patience_seconds;
+        ($server) = connect_to_server($patience_seconds) if !$server;
+        syswrite $server, pack 'N n n x20', 0x25609513, 0, $disconnect;
+        # The node closes the connection when the client is gone, so the next `volume map` does not find it.
+        exactly($server, 1, time + $patience_seconds) while 1;
+    } // alarm 0;
+}
+
 sub open_socket {
     my ($family, $address);
     if ($given{server} =~ m{^/}) {

@@ -122,6 +122,18 @@ suite("Ganeti's disks", () => {
     await expect(cluster().info(invalid.volume)).rejects.toMatchObject({ code: 'not-found' });
   });
 
+  it("get a new device after QEMU has written beside the old one, even beside another host's idle device", async () => {
+    const disk = newDisk('reimported', 8);
+    const made = await host('n1').do('Create', disk);
+    await host('n2').do('Find', disk);
+    await host('n1').do('Open', disk, false, true);
+    await qemu(made, 'write -P 1 0 4k');
+    await run('qemu-io', ['-f', 'raw', '-c', 'write -P 2 0 4k', cluster().uri('reimported', 'n1')]);
+    await qemu(await host('n1').do('Find', disk), 'read -P 2 0 4k', 'write -P 3 0 4k');
+    await host('n2').do('Shutdown', disk);
+    await host('n1').do('Remove', disk);
+  });
+
   it('are created, used, grown and removed over the lifecycle of an instance', async () => {
     const disk = newDisk('web-root', 32);
     const made = await host('n1').do('Create', disk);

@@ -275,6 +275,9 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
         [first, second],
         [second, first],
       ] as const) {
+        target.guests = { 100: { node: 'there' } };
+        if (devices) await expect(target.activate(disk)).rejects.toThrow('is attached for writing by a device');
+        target.migratedFrom = 'there';
         await guest.migrate(await target.diskOptions(100, disk), 200, () => source.call('deactivate_volume', disk));
         expect(await source.mapped()).toEqual([]);
       }

@@ -1,6 +1,7 @@
 /** `archipelago volume map`, `unmap` and `mapped`: volumes as block devices and mounts on this host. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
+import type { VolumeInfoView } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { lazyRequest } from '../../../api/client/lazy-request.ts';
 import { END_DEVICE_WAIT } from '../../../api/health/health.ts';
@@ -12,6 +13,7 @@ import type {
   MappedDevice,
   RecordedDevice,
 } from '../../../integrations/host-device/host-devices.ts';
+import type { MapContext, MapPurpose } from '../../../integrations/host-device/other-writers.ts';
 import { type HostDeviceDriver, isOfOtherCluster } from '../../../integrations/host-device/record.ts';
 import { printDiagnostic, type Result, table } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
@@ -29,6 +31,7 @@ interface MapOptions {
   mount?: string;
   fs?: FileSystemName;
   readOnly?: true;
+  incoming?: true;
   driver: 'auto' | HostDeviceDriver;
 }
 
@@ -45,13 +48,16 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       'Prints the device path; mapping again prints the same path. The device survives daemon restarts, ' +
       'migrations and resizes, and its I/O waits through a full store or a missing node. --mount also mounts the ' +
       "volume's file system. A blank volume is formatted first; existing data is never overwritten. A writable mount " +
-      'blocks writes from other hosts until the volume is unmapped.',
+      'blocks writes from other hosts until the volume is unmapped. The command fails while another client can ' +
+      'write to the volume; without --mount, an open or `volume writers NAME many` lifts that. An unused device ' +
+      'that can no longer write is replaced.',
     options: [
       new Option('--mount <directory>', 'mount the volume on this directory, which must be empty or new'),
       new Option('--fs <type>', 'file system type (default: the existing one, or ext4 for a blank volume)').choices(
         FILE_SYSTEMS,
       ),
       new Option('--read-only', 'map the volume read-only'),
+      new Option('--incoming', 'map the disk of a guest that is about to migrate to this host').conflicts('mount'),
       new Option('--driver <name>', "nbd is the kernel's NBD client; fuse uses FUSE and a loop device")
         .choices(['auto', 'nbd', 'fuse'])
         .default('auto'),
@@ -72,18 +78,13 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       if (!readOnly || args[0] !== name) refuseReplaced(volume);
       const devices = await hostDevices(call, { driver: wanted });
       if (path === undefined) {
-        const { cleanUpFormatting } = await import('../../../integrations/host-device/formatting.ts');
-        if (!readOnly) await cleanUpFormatting(call.api, devices, volume);
+        if (!readOnly) await prepareDevice({ ...call, devices }, volume, options.incoming ? 'incoming' : 'device');
         const { device, driver } = await devices.attach({ id, name, readOnly });
         return { json: { name, id, device, driver }, text: device };
       }
       const { mountMapped } = await import('../../../integrations/host-device/mounted-volumes.ts');
-      const { device, driver } = await mountMapped(await call.client(), devices, {
-        volume,
-        path: resolve(path),
-        fileSystem,
-        readOnly,
-      });
+      const request = { volume, path: resolve(path), fileSystem, readOnly };
+      const { device, driver } = await mountMapped(await call.client(), devices, request, call.clock);
       return { json: { name, id, device, driver, mount: resolve(path) }, text: device };
     },
   });
@@ -107,6 +108,16 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
     examples: ['volume mapped', 'volume mapped --json'],
     run: listMapped,
   });
+}
+
+async function prepareDevice(context: MapContext, volume: VolumeInfoView, purpose: MapPurpose): Promise<void> {
+  const { prepareWritableMap } = await import('../../../integrations/host-device/other-writers.ts');
+  const { cleanUpFormatting } = await import('../../../integrations/host-device/formatting.ts');
+  if (!(await prepareWritableMap(context, volume, purpose))) {
+    const remedy = 'stop its users, and map it again';
+    printDiagnostic(`warning: the device of '${visible(volume.name)}' can no longer write: ${remedy}`, 'warn');
+  }
+  await cleanUpFormatting(context.api, context.devices, volume);
 }
 
 async function listMapped(call: CommandContext<object>): Promise<Result> {

@@ -11,6 +11,7 @@ my $json = JSON::PP->new->canonical;
 my $request = $json->decode($ARGV[0]);
 my ($directory, $cluster_directory, $search_path) = map { /(.*)/ } $request->@{qw(directory clusterDirectory path)};
 local @ENV{qw(PATH ARCHIPELAGO_MAPPED)} = ($search_path, "$directory/mapped");
+local $ENV{PVE_MIGRATED_FROM} = $request->{migratedFrom} // '';
 delete local @ENV{qw(IFS CDPATH ENV BASH_ENV)};
 
 sub PVE::Storage::APIVER { return $request->{api} }

@@ -49,11 +49,20 @@ sub map_device {
     my $lock = lock_disk($storage, $name);
     unmap_locked($storage, $name) if (mapped_id($storage, $name) // $id) ne $id;
     set_link($storage->{id}, $name, $id);
-    my $result = $storage->node->run(['volume', 'map', $id]);
+    my $result = $storage->node->run(['volume', 'map', $id, may_take_over($name) ? '--incoming' : ()]);
     my ($device) = ($result->{device} // '') =~ m{\A(/dev/[\w/-]+)\z} or die "`volume map` returned no device\n";
     set_link($storage->{id}, $id, $device);
     utime undef, undef, $lock;
     return path_of($storage->{id}, $name);
+}
+
+# Returns false if the disk's guest is on another host and stays there, so that `volume map` must refuse a second
+# writer. The target of a live migration has that variable. For a guest of this host, a device elsewhere is abandoned.
+sub may_take_over {
+    my ($name) = @_;
+    return 1 if $ENV{PVE_MIGRATED_FROM};
+    my $guest = (PVE::Cluster::get_vmlist()->{ids} // {})->{ vmid_of($name) };
+    return !$guest || $guest->{node} eq PVE::INotify::nodename();
 }
 
 # Returns true if the device has lost writes.
