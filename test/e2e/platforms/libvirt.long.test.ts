@@ -2,7 +2,7 @@
  * The hypervisor's group has access to the disks but not to the cluster. libvirt runs a guest as a user of that group,
  * and migrates it to another node. Two libvirt daemons represent two hosts.
  */
-import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -11,7 +11,7 @@ import { NbdClient } from '../../../src/nbd/client.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
-import { as, HYPERVISORS, startLibvirt } from '../support/libvirt.ts';
+import { as, domain, HYPERVISORS, numbersIn, startLibvirt } from '../support/libvirt.ts';
 import { runToEnd } from '../support/processes.ts';
 import { eventually } from '../support/wait.ts';
 
@@ -34,43 +34,6 @@ function configurer(cluster: Cluster, node: string): { file: string; configure: 
   const before = readFileSync(file, 'utf8');
   return { file, configure: (lines) => writeFileSync(file, `${before}\n${lines}\n`) };
 }
-
-/** Writes a domain definition with the disk element that `volume uri` prints for the node. */
-async function domain(cluster: Cluster, node: string, directory: string): Promise<{ file: string; serial: string }> {
-  const [file, serial] = [join(directory, `${node}.xml`), join(directory, `${node}.serial`)];
-  const { uri: disk } = await cluster.jsonVia<{ uri: string }>(
-    node,
-    'volume',
-    'uri',
-    'disk',
-    '--node',
-    node,
-    '--format',
-    'libvirt',
-  );
-  writeFileSync(
-    file,
-    `<domain type='qemu'>
-  <name>guest</name>
-  <uuid>6d0e9d5a-4f0c-4b7e-9a53-000000000009</uuid>
-  <memory unit='MiB'>16</memory>
-  <os><type arch='x86_64' machine='pc'>hvm</type></os>
-  <devices>
-    ${disk}
-    <serial type='file'><source path='${serial}'/></serial>
-  </devices>
-</domain>`,
-  );
-  return { file, serial };
-}
-
-const numbersIn = (...files: string[]) =>
-  files
-    .map((file) => (existsSync(file) ? readFileSync(file, 'latin1') : ''))
-    .join('')
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '');
 
 requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x86_64'])(
   'a hypervisor on a node',

@@ -1,7 +1,8 @@
 /** A libvirt daemon of the test's own. */
-import { chownSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { LEAVE_DEVICES } from '../../../chaos/process/hosts.ts';
+import type { Cluster } from './cluster.ts';
 import { run, runBeside, runToEnd } from './processes.ts';
 import { eventually } from './wait.ts';
 
@@ -34,3 +35,41 @@ export async function startLibvirt(directory: string, place: number) {
   );
   return { uri, virsh };
 }
+
+/** Writes a domain definition with the disk element that `volume uri` prints for the node. */
+export async function domain(cluster: Cluster, node: string, directory: string, name = node) {
+  const [file, serial] = [join(directory, `${name}.xml`), join(directory, `${name}.serial`)];
+  const { uri: disk } = await cluster.jsonVia<{ uri: string }>(
+    node,
+    'volume',
+    'uri',
+    'disk',
+    '--node',
+    node,
+    '--format',
+    'libvirt',
+  );
+  writeFileSync(
+    file,
+    `<domain type='qemu'>
+  <name>guest</name>
+  <uuid>6d0e9d5a-4f0c-4b7e-9a53-000000000009</uuid>
+  <memory unit='MiB'>16</memory>
+  <os><type arch='x86_64' machine='pc'>hvm</type></os>
+  <devices>
+    ${disk}
+    <serial type='file'><source path='${serial}'/></serial>
+  </devices>
+</domain>`,
+  );
+  return { file, serial };
+}
+
+/** Returns the lines that the guest has written to these serial port files. */
+export const numbersIn = (...files: string[]) =>
+  files
+    .map((file) => (existsSync(file) ? readFileSync(file, 'latin1') : ''))
+    .join('')
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => line !== '');
