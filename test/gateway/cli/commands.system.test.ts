@@ -188,7 +188,7 @@ describe('a command', () => {
     [
       'cluster upgrade --finish',
       'finishUpgrade',
-      {},
+      { body: { manyWriters: [] } },
       { level: 2 },
       'The cluster is at feature level 2. It can no longer be downgraded.',
     ],
