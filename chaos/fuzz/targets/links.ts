@@ -1,8 +1,9 @@
 /** What an authenticated peer can send on a link. Every outstanding request must end, at the latest with the link. */
 import assert from 'node:assert/strict';
-import { type ArchipelagoError, EMPTY, type Generation, nextTurn, silentLog } from '../../../src/base/index.ts';
+import { type ArchipelagoError, EMPTY, type Generation, nextTurn, silentLog, viewOf } from '../../../src/base/index.ts';
 import { NODE_CODEC } from '../../../src/cluster/node-codec.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { readWriter, type Term, type WriterRecord, writerBytes, writeWriter } from '../../../src/mapper/core/writer.ts';
 import * as frame from '../../../src/net/frame.ts';
 import type { Handler, Link } from '../../../src/net/index.ts';
 import { fromJson, LinkCalls, method } from '../../../src/rpc/index.ts';
@@ -11,7 +12,11 @@ import { RemoteVolume, type RemoteVolumeOptions } from '../../../src/volume/forw
 import { type CompletedChanges, DedupWindows, SentSequences } from '../../../src/volume/forwarding/sequences.ts';
 import { SessionServer } from '../../../src/volume/forwarding/session-server.ts';
 import * as wire from '../../../src/volume/forwarding/wire.ts';
+import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import type { Volume } from '../../../src/volume/volume.ts';
+import type { KnownClients } from '../../../src/volume/writers/client.ts';
+import { WRITER_ACTIONS, WriterGate } from '../../../src/volume/writers/gate.ts';
+import { NO_CLIENT } from '../../../src/volume/writers/rule.ts';
 import type { Mutator } from '../mutator.ts';
 import { checkStream, codeOf, type Effects } from '../oracle.ts';
 import { checkExtents, recordingDevice } from './device.ts';
@@ -57,6 +62,7 @@ export function fuzzDataLink(mutator: Mutator): Promise<void> {
 }
 
 const SESSION = { volume: 1, epoch: 1, session: 1, clients: 1, origin: 1 };
+const WRITER: WriterRecord = { term: { epoch: 1, count: 2 }, client: 77, node: 'a' };
 
 function fuzzOwner(mutator: Mutator): Promise<void> {
   const request = <Message extends object>(
@@ -79,7 +85,8 @@ function fuzzOwner(mutator: Mutator): Promise<void> {
   const ios = mutator.several(3, (place) => {
     const kind = mutator.pick([IO_READ, IO_WRITE, IO_FLUSH, IO_ZERO]);
     const io = { ...range, kind, fua: false, sequence: place, behind: 0, isDiscard: place % 2 === 0 };
-    return request(wire.IO, wire.ioCodec, io, kind === IO_WRITE ? DATA : EMPTY);
+    const client = mutator.pick([NO_CLIENT, WRITER.client, WRITER.client, WRITER.client + 1]);
+    return request(wire.IO, wire.ioCodec, { ...io, client }, kind === IO_WRITE ? DATA : EMPTY);
   });
   const other = mutator.pick([
     () => request(mutator.pick([wire.ATTACH, wire.CLIENTS, wire.DETACH]), wire.attachCodec, SESSION),
@@ -88,6 +95,12 @@ function fuzzOwner(mutator: Mutator): Promise<void> {
     () => {
       const query = { ...range, maxExtents: 8, generation, sequence: 1, checksum: 1, blocks: 1 };
       return request(mutator.pick([wire.EXTENTS, wire.CHANGED_EXTENTS]), wire.changedExtentsCodec, query);
+    },
+    () => request(wire.PRESENCE, wire.presenceCodec, { volume: 1, client: WRITER.client }),
+    () => {
+      const action = mutator.pick(WRITER_ACTIONS);
+      const encode = ({ id, ...ticket }: Term & { id: number }) => wire.encodeWriterRequest(1, { action, id, ticket });
+      return request(wire.WRITER, { encode }, { id: WRITER.client + mutator.below(2), ...WRITER.term });
     },
     () => request(wire.PREPARE, wire.prepareCodec, attempt, names),
     () => {
@@ -107,7 +120,12 @@ function fuzzOwner(mutator: Mutator): Promise<void> {
     encodeStream(mutator, mutator.list([...ios, other], 0.2), RARELY),
     async (pieces, effects) => {
       const volume = ownedVolume(effects);
-      const end = openLink(new SessionServer({ volumeById: () => volume }, silentLog), effects, () => undefined);
+      const clients = { isProtected: (_id: unknown, client: number) => client === WRITER.client } as KnownClients;
+      const end = openLink(
+        new SessionServer({ volumeById: () => volume, clients }, silentLog),
+        effects,
+        () => undefined,
+      );
       end.receive(opening);
       await nextTurn();
       pieces.forEach(end.receive);
@@ -119,11 +137,26 @@ function fuzzOwner(mutator: Mutator): Promise<void> {
 }
 
 function ownedVolume(effects: Effects): Volume {
-  const served = { ...recordingDevice(effects), admits: true, epoch: 1 };
+  const served = {
+    ...recordingDevice(effects),
+    admits: true,
+    epoch: 1,
+    isChanging: false,
+    map: { writer: WRITER },
+    respondEmpty: (io: VolumeIo) => io.done(null),
+    recordWriter: async (writer: WriterRecord) => {
+      // What a peer has sent becomes part of the volume's log.
+      const view = viewOf(new Uint8Array(writerBytes(writer)));
+      assert.deepEqual(readWriter(view, 0, writeWriter(view, 0, writer)), writer);
+      effects.record(writer);
+    },
+  };
+  const gate = new WriterGate(served as unknown as ServedVolume, { allowsManyWriters: false }, true);
   return {
     served,
     record: { id: 1 },
-    ownership: { epoch: 1, completed: new DedupWindows() },
+    ownership: { epoch: 1, completed: new DedupWindows(), gate },
+    serveGate: gate.serve.bind(gate),
     own: async () => served,
     followWriter: { wrote: () => undefined },
     grantTokens: () => ({ requests: 1, bytes: 1, waitMs: 0 }),
@@ -153,11 +186,14 @@ function fuzzForwarder(mutator: Mutator): Promise<void> {
       mutator.bytes(metadata, 0.15),
       mutator.bytes(payload, 0.15),
     );
+  const position = { epoch: 1, flushes: 3 };
+  const state = { writer: WRITER, isExempt: false, isChanging: true, position, markingFlush: 2 };
   const replies = [
     reply(2, wire.DONE, EMPTY, DATA),
-    reply(3, mutator.pick([wire.DONE, wire.MOVED, wire.FAILED]), wire.errorCodec.encode(ERROR), EMPTY),
+    reply(3, mutator.pick([wire.DONE, wire.MOVED, wire.FAILED, wire.UNCLAIMED]), wire.errorCodec.encode(ERROR), EMPTY),
     reply(4, wire.DONE, EMPTY, wire.encodeExtents([true, false].map((allocated) => ({ lengthBytes: 512, allocated })))),
     reply(5, wire.DONE, wire.grantCodec.encode({ requests: 1, bytes: 512, waitMs: 1 }), EMPTY),
+    reply(6, mutator.pick([wire.DONE, wire.DONE, wire.MOVED, wire.FAILED]), wire.encodeWriterState(state), EMPTY),
   ];
   const opening = encodeStream(mutator, handshakeFrames(mutator, 0), 0);
   const attached = encodeStream(mutator, [encodeFrame({ kind: frame.KIND_REPLY, requestId: 1 })], 0);
@@ -179,6 +215,7 @@ function fuzzForwarder(mutator: Mutator): Promise<void> {
       ...ios.map(({ result }) => result.promise),
       remote.extents(0, 1024, 8).then((extents) => checkExtents(extents, 1024), effects.refuse),
       remote.requestTokens({ requests: 1, bytes: 512 }),
+      remote.askGate({ action: 'ticket', id: 1, ticket: null }).catch(codeOf),
     ]);
     pieces.forEach(end.receive);
     end.close();

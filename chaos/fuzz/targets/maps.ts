@@ -7,7 +7,7 @@ import { decodeHeader, encodeHeader, MAX_SEGMENT } from '../../../src/mapper/cor
 import { FrameWriter, frameSeed, type JournalTail } from '../../../src/mapper/core/journal.ts';
 import { Leaf } from '../../../src/mapper/core/leaf.ts';
 import { spanOf } from '../../../src/mapper/core/levels.ts';
-import { applyGenerations, NO_GENERATIONS } from '../../../src/mapper/core/live.ts';
+import { applyGenerations, NO_GENERATIONS, regionsOf } from '../../../src/mapper/core/live.ts';
 import { decodePage, encodeInner, encodeLeaf, Inner, type Page } from '../../../src/mapper/core/page.ts';
 import { salvageChanges } from '../../../src/mapper/core/salvage.ts';
 import {
@@ -17,6 +17,7 @@ import {
   type VolumeHeader,
 } from '../../../src/mapper/core/types.ts';
 import { PageWalk, visitLeaf } from '../../../src/mapper/core/walk.ts';
+import type { WriterRecord } from '../../../src/mapper/core/writer.ts';
 import { decodeLog } from '../../../src/mapper/log-damage.ts';
 import type { Mutator } from '../mutator.ts';
 import { mustSucceed } from '../oracle.ts';
@@ -99,8 +100,16 @@ function checkNextHeaders(header: VolumeHeader): void {
   // The last valid number has no successor. No real log reaches it.
   const next = { ...header, segment: header.segment === MAX_SEGMENT ? MAX_SEGMENT : header.segment + 1 };
   for (const each of [next, applyGenerations(next, { kind: 'takeover', generation: NEXT_GENERATION })])
-    if (each.namingGeneration > 0)
-      assert.deepEqual(decodeHeader(encodeHeader(VOLUME, EPOCH, each), VOLUME).header, each);
+    if (each.namingGeneration > 0) {
+      // A header with a writer always has regions.
+      const expected = each.writer ? { ...each, regions: regionsOf(each) } : each;
+      assert.deepEqual(decodeHeader(encodeHeader(VOLUME, EPOCH, each), VOLUME).header, expected);
+    }
+}
+
+function sampleWriter(mutator: Mutator): WriterRecord {
+  const node = mutator.pick(['a', 'nœud-1', 'n'.repeat(255)]);
+  return { term: { epoch: EPOCH, count: 1 + mutator.below(9) }, client: mutator.pick([1, 2 ** 48 - 1]), node };
 }
 
 export function fuzzHeader(mutator: Mutator): void {
@@ -110,6 +119,7 @@ export function fuzzHeader(mutator: Mutator): void {
     namingGeneration: liveGenerations.at(-1)!,
     uncleanGenerations: liveGenerations.slice(0, -1),
     ...(mutator.chance(0.6) && { regions: { hot: [0, 8, 64, 72], unfenced: [16, 32] } }),
+    ...(mutator.chance(0.4) && { writer: sampleWriter(mutator) }),
   });
   const { header } = decodeHeader(mutator.bytes(seal(mutator.bytes(sample), 8), 0.05), VOLUME);
   mustSucceed(() => checkNextHeaders(header));
@@ -124,6 +134,7 @@ function sampleChange(mutator: Mutator): LoggedChange {
     { kind: 'naming', generation, closeOthers: mutator.chance(0.5) },
     { kind: 'takeover', generation },
     { kind: 'fenced' },
+    { kind: 'writer', writer: sampleWriter(mutator) },
     { kind: mutator.pick(['hot', 'cold']), first: index, end: index + 8 },
     { kind: 'keys', bytes: Buffer.from('keys') },
   ]);
