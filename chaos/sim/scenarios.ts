@@ -22,6 +22,7 @@ import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
 import { VOLUME_AGED } from './volume/aged.ts';
 import { VOLUME } from './volume/scenario.ts';
+import { WRITERS } from './writers/scenario.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   RAFT,
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL_LIMITS,
   OWNERSHIP_CACHED,
   MODEL_STANDBY,
+  WRITERS,
 ];
 
 export function scenarioOf(name: string): Scenario {

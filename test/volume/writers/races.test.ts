@@ -20,7 +20,7 @@ function startTable(node: string): ClientTable {
   const table: ClientTable = new ClientTable({
     storage: {
       start: () => read(device, 0),
-    read: () => structuredClone(stored.get(node) ?? []),
+      read: () => structuredClone(stored.get(node) ?? []),
       write: async (clients) => {
         const copy = structuredClone(clients);
         if (saveMs > 0) await pause(cluster.host.clock, saveMs);

@@ -2,11 +2,13 @@
 
 import { ArchipelagoError, type LivenessEpoch, type Log, pause, silentLog, Turns } from '../../../../src/base/index.ts';
 import { CONTROL_PROCESS, type ControlMethods, type DataMethods } from '../../../../src/cluster/protocol.ts';
+import type { AttachedClient } from '../../../../src/gateway/nbd/connection.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
 import { Healings } from '../../../../src/node/data/healings.ts';
 import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
 import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
+import type { ClientTable } from '../../../../src/services/nbd-clients/client-table.ts';
 import { Disconnects } from '../../../../src/services/nbd-clients/disconnects.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
@@ -49,6 +51,12 @@ type Methods = Pick<
   | 'sealLogs'
 >;
 
+/** The identified clients of a data process. */
+export interface NbdClients {
+  readonly table: ClientTable;
+  attached(): AttachedClient[];
+}
+
 export interface DataProcessOptions {
   readonly name: string;
   readonly host: Host;
@@ -58,6 +66,7 @@ export interface DataProcessOptions {
   readonly bootId: string;
   readonly merges: boolean;
   readonly isAged: boolean;
+  readonly clients: NbdClients | undefined;
   /** Called when the process logs an internal error or corruption. */
   readonly onInternalError: (message: string) => void;
   /** Called before the process receives any registry state. */
@@ -73,10 +82,12 @@ export class DataProcess {
   private readonly channel: Channel<Methods, ControlMethods>;
   private readonly peers = new Map<string, NodeRecord>();
   private readonly notices: ControlNotices;
+  private readonly clients: NbdClients | undefined;
   private readonly healings: Healings | null;
 
   constructor(options: DataProcessOptions) {
-    const { name, host, store, links, merges, isAged } = options;
+    const { name, host, store, links, merges, isAged, clients } = options;
+    this.clients = clients;
     const { clock } = host;
     this.store = store;
     // The runs with a disk cache have no read-ahead.
@@ -101,6 +112,11 @@ export class DataProcess {
       log: watchingLog(options.onInternalError),
       linkTo: (node) => (this.peers.has(node) ? (links.get(node) ?? null) : null),
       ioTimeoutMs: IO_TIMEOUT_MS,
+      ...(clients && {
+        clients: clients.table,
+        level: () => this.level,
+        hasLease: (node: string) => this.peers.get(node)?.alive === true,
+      }),
     });
     if (merges) watchServed(this, mergeEveryBlock);
     for (const link of links.values()) {
@@ -117,14 +133,22 @@ export class DataProcess {
     };
     this.notices = new ControlNotices(
       this.volumes,
-      { index: { notify: () => undefined }, routes: { update: () => undefined } },
+      {
+        index: { notify: () => undefined },
+        routes: { update: () => undefined },
+        ...(clients && { clients: clients.table }),
+      },
       peers,
       this.lease,
-      new Disconnects(name, () => []),
+      new Disconnects(name, () => clients?.attached() ?? []),
       [],
     );
     this.channel = new Channel(options.port, this.methods(), CONTROL_PROCESS, clock);
     options.started({ name, store, volumes: this.volumes, registry, clock, lease: this.lease, takeovers });
+  }
+
+  get level(): number {
+    return this.notices.level;
   }
 
   /** Returns true if the process has a valid lease for this liveness epoch. */
@@ -139,6 +163,7 @@ export class DataProcess {
         healings?.setStamp(table.cacheStamp);
         notices.liveness({ livenessEpoch });
         notices.table(table);
+        this.clients?.table.begin();
         this.serving = true;
       },
       table: (table) => {

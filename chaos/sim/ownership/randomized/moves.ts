@@ -1,15 +1,14 @@
 /** The faults that the nemesis can inject. Each run draws either a broad mix of them, or one theme at a high rate. */
 import type { Prng } from '../../../../src/base/index.ts';
+import type { ClusterNemesis, WeightedMove } from './cluster-nemesis.ts';
 import type { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
 import type { Setting } from './setting.ts';
 
 export type Move = (nemesis: Nemesis) => void;
 
-export interface WeightedMove {
-  readonly move: Move;
-  readonly weight: number;
-}
+/** A move that needs no guests. */
+type ClusterMove = (nemesis: ClusterNemesis) => void;
 
 /** The kinds of control frames that affect leases and ownership. */
 const FRAME_KINDS = [
@@ -24,20 +23,20 @@ const FRAME_KINDS = [
   'readIndexReply',
 ];
 
-const heal: Move = (nemesis) => {
+const heal: ClusterMove = (nemesis) => {
   nemesis.heal();
   nemesis.sim.network.troubles.clear();
 };
 
-const crash: Move = (nemesis) => nemesis.crash(nemesis.target());
+const crash: ClusterMove = (nemesis) => nemesis.crash(nemesis.target());
 
-const crashLeader: Move = (nemesis) => {
+const crashLeader: ClusterMove = (nemesis) => {
   const { leader } = nemesis.sim;
   if (leader !== null) nemesis.crash(leader);
 };
 
 /** Kills the data process. Its guests survive. */
-const killData: Move = (nemesis) => {
+const killData: ClusterMove = (nemesis) => {
   nemesis.counts.dataDeaths++;
   nemesis.target().killData();
 };
@@ -53,23 +52,23 @@ function pause(node: SimNode, ms: number): void {
   node.dataHost.pause(ms);
 }
 
-const pauseNode: Move = (nemesis) => {
+const pauseNode: ClusterMove = (nemesis) => {
   nemesis.counts.pauses++;
   pause(nemesis.target(), nemesis.pauseMs());
 };
 
 /** Pauses only the data process. The control process detects it late or not at all. */
-const pauseData: Move = (nemesis) => {
+const pauseData: ClusterMove = (nemesis) => {
   nemesis.counts.dataPauses++;
   nemesis.target().dataHost.pause(nemesis.pauseMs());
 };
 
-const pauseControl: Move = (nemesis) => {
+const pauseControl: ClusterMove = (nemesis) => {
   nemesis.counts.controlPauses++;
   nemesis.target().controlHost.pause(nemesis.pauseMs());
 };
 
-const partition: Move = (nemesis) => {
+const partition: ClusterMove = (nemesis) => {
   nemesis.counts.partitions++;
   nemesis.heal();
   const nodes = nemesis.shuffled();
@@ -77,14 +76,14 @@ const partition: Move = (nemesis) => {
   nemesis.cutBetween(nodes.slice(0, at), nodes.slice(at));
 };
 
-const isolate: Move = (nemesis) => {
+const isolate: ClusterMove = (nemesis) => {
   nemesis.counts.partitions++;
   const node = nemesis.target();
   nemesis.cutBetween([node], nemesis.others(node));
 };
 
 /** Cuts a node's inbound or outbound traffic. */
-const oneWay: Move = (nemesis) => {
+const oneWay: ClusterMove = (nemesis) => {
   nemesis.counts.oneWayPartitions++;
   const node = nemesis.target();
   const isDeaf = nemesis.random.chance(0.5);
@@ -94,7 +93,7 @@ const oneWay: Move = (nemesis) => {
 };
 
 /** Splits the cluster into two halves that only one node connects. */
-const bridge: Move = (nemesis) => {
+const bridge: ClusterMove = (nemesis) => {
   nemesis.counts.bridgePartitions++;
   nemesis.heal();
   const [, ...others] = nemesis.shuffled();
@@ -103,7 +102,7 @@ const bridge: Move = (nemesis) => {
 };
 
 /** Delays a node's inbound or outbound traffic. */
-const lag: Move = (nemesis) => {
+const lag: ClusterMove = (nemesis) => {
   const { random, sim } = nemesis;
   nemesis.counts.lags++;
   const node = nemesis.target();
@@ -123,12 +122,12 @@ const lag: Move = (nemesis) => {
   }
 };
 
-const breakConnections: Move = (nemesis) => {
+const breakConnections: ClusterMove = (nemesis) => {
   nemesis.counts.brokenConnections++;
   for (const pair of nemesis.sim.everyPair) if (nemesis.random.chance(0.7)) pair.break();
 };
 
-const badNetwork: Move = (nemesis) => {
+const badNetwork: ClusterMove = (nemesis) => {
   nemesis.counts.badNetworks++;
   const { random, sim } = nemesis;
   const sometimes = (atMost: number) => (random.chance(0.5) ? random.unit() * atMost : 0);
@@ -141,7 +140,7 @@ const badNetwork: Move = (nemesis) => {
 };
 
 /** Delays, drops or replays the messages of one kind. */
-const troubleMessages: Move = (nemesis) => {
+const troubleMessages: ClusterMove = (nemesis) => {
   const { random, sim } = nemesis;
   nemesis.counts.troubledMessages++;
   const kind = nemesis.oneOf(FRAME_KINDS);
@@ -154,7 +153,7 @@ const troubleMessages: Move = (nemesis) => {
   nemesis.later(500 + random.unit() * 3_000, () => sim.network.troubles.delete(kind));
 };
 
-const slowStore: Move = (nemesis) => {
+const slowStore: ClusterMove = (nemesis) => {
   const { random } = nemesis;
   nemesis.counts.slowStores++;
   const { storeConditions } = nemesis.target();
@@ -183,7 +182,7 @@ const storeErrors: Move = (nemesis) => {
 };
 
 /** Slows a node's Raft log writes for a while, so it applies committed entries late. */
-const slowLog: Move = (nemesis) => {
+const slowLog: ClusterMove = (nemesis) => {
   nemesis.counts.slowLogs++;
   const { disk } = nemesis.target();
   disk.conditions.writeMs = 50 + nemesis.random.unit() * 500;
@@ -192,7 +191,7 @@ const slowLog: Move = (nemesis) => {
   });
 };
 
-const changeLeader: Move = (nemesis) => {
+const changeLeader: ClusterMove = (nemesis) => {
   const { leader } = nemesis.sim;
   if (leader === null) return;
   nemesis.counts.leaderChanges++;
@@ -211,7 +210,7 @@ const migrate: Move = (nemesis) => {
   );
 };
 
-const drain: Move = (nemesis) => {
+const drain: ClusterMove = (nemesis) => {
   nemesis.counts.drains++;
   const node = nemesis.target();
   const targets = nemesis.others(node).filter(({ data }) => data?.serving);
@@ -256,6 +255,29 @@ const lock: Move = (nemesis) => {
 const moveGuest: Move = (nemesis) => {
   nemesis.counts.guestMoves++;
   nemesis.oneOf(nemesis.sim.guests).move(nemesis.pick());
+};
+
+/** The moves that other scenarios share. */
+export const CLUSTER_MOVES = {
+  heal,
+  crash,
+  crashLeader,
+  killData,
+  pauseNode,
+  pauseData,
+  pauseControl,
+  partition,
+  isolate,
+  oneWay,
+  bridge,
+  lag,
+  breakConnections,
+  badNetwork,
+  troubleMessages,
+  slowStore,
+  slowLog,
+  changeLeader,
+  drain,
 };
 
 /** The faults of a mixed run. Each is enabled at random. */
@@ -346,7 +368,7 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
   ],
 ];
 
-export function drawMoves(random: Prng, { storeErrors: fails, reverts }: Setting): readonly WeightedMove[] {
+export function drawMoves(random: Prng, { storeErrors: fails, reverts }: Setting): readonly WeightedMove<Nemesis>[] {
   const moves = new Map(THEMES[random.below(THEMES.length + 4)] ?? []);
   if (moves.size === 0) {
     let sum = 0;

@@ -31,6 +31,8 @@ export interface Setting {
   /** The CPU time of a takeover. */
   readonly takeoverMs: number;
   readonly fence: Fence;
+  /** The store applies each change atomically, and loses no acknowledged write. */
+  readonly isExact?: boolean;
   readonly timing: LeaseTiming;
   readonly renewMs: number;
   readonly tickMs: number;

@@ -10,12 +10,15 @@ import { Scheduler } from '../../scheduler.ts';
 import { eachTurn } from '../../turns.ts';
 import { SimDisk } from '../../volume/disk.ts';
 import type { SimFaults } from '../../volume/store.ts';
+import { BLOCK_BYTES } from '../cluster.ts';
 import type { DataBugTarget } from './bugs/bug.ts';
 import type { ControlProcess } from './control-process.ts';
 import { LinkPair } from './data-links.ts';
-import type { DataProcess } from './data-process.ts';
+import type { DataProcess, NbdClients } from './data-process.ts';
 import { SimNode } from './node.ts';
 import type { Setting } from './setting.ts';
+
+const FOUNDING_MS = 20_000;
 
 export abstract class SimCluster {
   readonly scheduler = new Scheduler();
@@ -35,7 +38,7 @@ export abstract class SimCluster {
     this.setting = setting;
     this.random = random;
     const { names, networkMs, fence } = setting;
-    this.disk = new SimDisk(fence);
+    this.disk = new SimDisk(fence, setting.isExact);
     this.network = new Network(this.scheduler, random.fork(), (from, to, frame) => this.deliver(from, to, frame));
     this.network.conditions = { ...CALM, delayMs: networkMs };
     const delay = random.fork();
@@ -56,6 +59,9 @@ export abstract class SimCluster {
   abstract applied(control: ControlProcess): void;
   abstract dataDied(data: DataProcess): void;
 
+  /** Called before a data process starts. Without it, no client is identified, and all may write. */
+  startClients?(node: SimNode): NbdClients;
+
   node(name: string): SimNode {
     return this.byName.get(name) as SimNode;
   }
@@ -73,6 +79,16 @@ export abstract class SimCluster {
     return leaders[this.random.below(Math.max(1, leaders.length))] ?? null;
   }
 
+  /** The owner according to the newest record on any running node, or null. */
+  get owner(): SimNode | null {
+    let newest = { epoch: -1, owner: null as string | null };
+    for (const { control } of this.nodes) {
+      const record = control?.registry.byName('v');
+      if (record && record.epoch >= newest.epoch) newest = { epoch: record.epoch, owner: record.owner?.node ?? null };
+    }
+    return newest.owner === null ? null : this.node(newest.owner);
+  }
+
   /** Returns a violation that a checker has recorded, or null. */
   protected noticed(): unknown {
     return null;
@@ -81,6 +97,15 @@ export abstract class SimCluster {
   fail(error: unknown): void {
     if (error instanceof AssertionFailure) this.problem ??= new Violation('assertions', error.message);
     else this.problem ??= error;
+  }
+
+  /** Runs a check. An exception fails the run. */
+  judge(check: () => void): void {
+    try {
+      check();
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   /** Advances simulated time. Throws the first failure. */
@@ -92,6 +117,33 @@ export abstract class SimCluster {
       this.events++;
       return this.scheduler.step(endMs);
     });
+  }
+
+  /** Waits for the first leader and creates the volume. */
+  protected async found(level: number, sizeBytes: number): Promise<void> {
+    const endMs = this.scheduler.nowMs + FOUNDING_MS;
+    let asked = false;
+    while (this.nodes.some(({ control }) => control?.registry.byName('v') == null)) {
+      if (this.scheduler.nowMs >= endMs) throw new Error('the nodes did not start');
+      await this.pass(100);
+      const control = this.leader?.control;
+      if (asked || control == null) continue;
+      asked = true;
+      if (level > control.registry.level)
+        control.propose<'raiseLevel'>({ type: 'raiseLevel', level }).catch((error: unknown) => this.fail(error));
+      const createdAt = new Date(0).toISOString();
+      void control
+        .propose<'create'>({
+          type: 'create',
+          name: 'v',
+          sizeBytes,
+          blockSizeBytes: BLOCK_BYTES,
+          labels: {},
+          importer: null,
+          createdAt,
+        })
+        .catch((error: unknown) => this.fail(error));
+    }
   }
 
   private deliver(from: string, to: string, frame: Uint8Array): void {

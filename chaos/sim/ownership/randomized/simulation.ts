@@ -19,12 +19,13 @@ import type { BugHooks, DataBugTarget } from './bugs/bug.ts';
 import { startCacheMoves } from './cache-moves.ts';
 import { CacheWatch } from './cache-watch.ts';
 import { CachedStore } from './cached-store.ts';
+import type { NemesisCounts } from './cluster-nemesis.ts';
 import type { ControlProcess } from './control-process.ts';
 import { converge, settle } from './convergence.ts';
 import type { DataProcess } from './data-process.ts';
 import { FAULT_PATTERNS, type FaultPattern } from './fault-patterns.ts';
 import { Guest } from './guests.ts';
-import { Nemesis, type NemesisCounts } from './nemesis.ts';
+import { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
 import { Reverts } from './reverts.ts';
 import { drawSetting, forAging, forCaching, forPattern } from './setting.ts';
@@ -34,7 +35,6 @@ import { Snapshots } from './snapshots.ts';
 const VOLUME_BLOCKS = 8;
 /** The id of the only volume. */
 const VOLUME_ID = 1;
-const FOUNDING_MS = 20_000;
 
 export interface SimulationReport {
   readonly events: number;
@@ -116,7 +116,7 @@ export class OwnershipSimulation extends SimCluster {
 
   async run(): Promise<SimulationReport> {
     for (const node of this.nodes) node.start();
-    await this.found();
+    await this.found(this.initialLevel, VOLUME_BLOCKS * BLOCK_BYTES);
     const nemesis = new Nemesis(this, this.random.fork());
     for (const guest of this.guests) guest.start();
     nemesis.start();
@@ -148,16 +148,6 @@ export class OwnershipSimulation extends SimCluster {
 
   pickNode(): SimNode {
     return this.nodes[this.random.below(this.nodes.length)] as SimNode;
-  }
-
-  /** The owner according to the newest record on any running node, or null. */
-  get owner(): SimNode | null {
-    let newest = { epoch: -1, owner: null as string | null };
-    for (const { control } of this.nodes) {
-      const record = control?.registry.byName('v');
-      if (record && record.epoch >= newest.epoch) newest = { epoch: record.epoch, owner: record.owner?.node ?? null };
-    }
-    return newest.owner === null ? null : this.node(newest.owner);
   }
 
   plantData(bugTarget: DataBugTarget): void {
@@ -206,15 +196,6 @@ export class OwnershipSimulation extends SimCluster {
     settle(this, true).catch((error: unknown) => this.fail(error));
   }
 
-  /** Runs a check. An exception fails the run. */
-  judge(check: () => void): void {
-    try {
-      check();
-    } catch (error) {
-      this.fail(error);
-    }
-  }
-
   guestError(guest: string, kind: IoKind, error: ArchipelagoError): void {
     this.guestErrors++;
     // The request may have taken effect despite the error.
@@ -228,35 +209,5 @@ export class OwnershipSimulation extends SimCluster {
 
   protected override noticed(): unknown {
     return this.account.ledger.failure;
-  }
-
-  /** Waits for the first leader and creates the volume. */
-  private async found(): Promise<void> {
-    const endMs = this.scheduler.nowMs + FOUNDING_MS;
-    let asked = false;
-    while (this.nodes.some(({ control }) => control?.registry.byName('v') == null)) {
-      if (this.scheduler.nowMs >= endMs) throw new Error('the nodes did not start');
-      await this.pass(100);
-      const control = this.leader?.control;
-      if (asked || control == null) continue;
-      asked = true;
-      if (this.initialLevel > control.registry.level)
-        control
-          .propose<'raiseLevel'>({ type: 'raiseLevel', level: this.initialLevel })
-          .catch((error: unknown) => this.fail(error));
-      const sizeBytes = VOLUME_BLOCKS * BLOCK_BYTES;
-      const createdAt = new Date(0).toISOString();
-      void control
-        .propose<'create'>({
-          type: 'create',
-          name: 'v',
-          sizeBytes,
-          blockSizeBytes: BLOCK_BYTES,
-          labels: {},
-          importer: null,
-          createdAt,
-        })
-        .catch((error: unknown) => this.fail(error));
-    }
   }
 }
