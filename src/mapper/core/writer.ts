@@ -11,7 +11,7 @@
 import { isUtf8 } from 'node:buffer';
 import { assert, writeCounter } from '../../base/index.ts';
 
-/** A period in which at most one client changes a volume. The epoch keeps a count that a log has lost from repeating. */
+/** A period in which at most one client changes a volume. With the epoch, a term that a log has lost never returns. */
 export interface Term {
   readonly epoch: number;
   readonly count: number;

@@ -51,7 +51,7 @@ import {
 
 /** How long an owner may take to accept a session before the volume's state is reevaluated. */
 const ATTACH_TIMEOUT_MS = 1000;
-/** Timeout of a request for extents or to the gate. The owner waits for its store, and may have to wait for its lease. */
+/** Timeout of a request for extents or to the gate. The owner waits for its store, and perhaps for its lease. */
 const QUERY_TIMEOUT_MS = 30_000;
 /** Long, because each request that a stalled owner leaves without a response keeps its link credit. */
 const TOKENS_TIMEOUT_MS = 30_000;

@@ -89,6 +89,7 @@ export class ClientRequests implements Sender {
     const { client } = this.connection;
     if (client.connectedAt !== null) return;
     client.connectedAt = UNKNOWN_POSITION;
+    client.unreadSinceMs = this.context.clock.nowMs();
     if (this.isRuleEnabled) client.connectedAt = (await this.observeBriefly())?.position ?? UNKNOWN_POSITION;
   }
 
@@ -128,7 +129,7 @@ export class ClientRequests implements Sender {
     if (!this.saved.isRefused || !changes(io.kind)) return this.resetError;
     const { name } = this.volume.record;
     return new ArchipelagoError('read-only', `volume '${name}' has another writer, or this client was disconnected`, {
-      hint: 'see `archipelago volume info`; a disk that is shared on purpose needs `archipelago volume writers NAME many`',
+      hint: 'see `archipelago volume info`; a shared disk needs `archipelago volume writers NAME many`',
     });
   }
 
@@ -140,6 +141,7 @@ export class ClientRequests implements Sender {
     }
     const { saved } = this;
     if (io.kind === IO_READ) {
+      if (io.offset === 0) this.connection.client.unreadSinceMs = Number.NEGATIVE_INFINITY;
       if (io.offset === 0 && saved.mark === 'marked' && this.connection.client.countsReads) saved.mark = 'booted';
     } else if (io.kind !== IO_FLUSH && saved.hasWritten) this.wrote();
     this.pass(io);
@@ -289,7 +291,7 @@ export class ClientRequests implements Sender {
     for (; ; await pause(context.clock, GUARD_POLL_MS)) {
       this.expectWaitingChanges();
       if (saved.isRefused) return false;
-      if (skipsGuard(saved.mark)) return true;
+      if (skipsGuard(saved.mark, context.clock.nowMs() - this.connection.client.unreadSinceMs)) return true;
       const { writer, isExempt } = await this.ask('observe');
       if (isExempt || writer?.client === saved.id) break;
       if (!mayClaim(saved, writer)) return false;

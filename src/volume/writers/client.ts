@@ -22,6 +22,8 @@ export class Client {
   connectedAt: FlushPosition | null;
   /** When the client last read sector 0, before its ticket. */
   startReadAt = UNKNOWN_POSITION;
+  /** When a new client connected, until it reads sector 0. */
+  unreadSinceMs = Number.NEGATIVE_INFINITY;
   /** Null until the client's first read. */
   countsReads: boolean | null = null;
   /** The value of `Volume.sharings` when the client last wrote as one of many. */

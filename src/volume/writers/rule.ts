@@ -26,6 +26,8 @@ export const VOID_TICKET: Term = { epoch: 0, count: 1 };
 
 /** How long the guard delays a claim. It is below the 30 s after which Linux resets a disk. */
 export const GUARD_MS = 20_000;
+/** A tool writes right after its handshake, so the flush of a busy guest can mark it by chance. */
+export const CHANCE_MARK_MS = 500;
 /** The target of a migration reads the whole of its flash memory, long before the switch. */
 const MAX_FLASH_BYTES = 64 << 20;
 /** So does QEMU read the tables of qcow2, and the key slots of LUKS. */
@@ -91,13 +93,13 @@ export function mayClaim({ id, ticket }: Claimant, writer: WriterRecord | null):
   return writer?.client === id || (ticket !== null && isSameTerm(ticket, termOf(writer)));
 }
 
-export function skipsGuard(mark: Mark): boolean {
-  return mark === 'marked' || mark === 'shared';
+/** `unreadMs` is the age of a client that has never read sector 0, and otherwise infinite. */
+export function skipsGuard(mark: Mark, unreadMs: number): boolean {
+  return mark === 'shared' || (mark === 'marked' && unreadMs >= CHANCE_MARK_MS);
 }
 
-/** The guard's decision on a claim that has waited for `waitedMs`, while the writer is present and quiet. */
+/** The guard's decision on a claim that it has delayed for `waitedMs`, while the writer is present and quiet. */
 export function judgeNewcomer(mark: Mark, waitedMs: number): 'claim' | 'wait' | 'refuse' {
-  if (skipsGuard(mark)) return 'claim';
   if (waitedMs < GUARD_MS) return 'wait';
-  return mark === 'booted' ? 'claim' : 'refuse';
+  return mark === 'none' ? 'refuse' : 'claim';
 }

@@ -163,3 +163,14 @@ describe('an outdated guest', () => {
     await cluster.until(writer.write(3));
   });
 });
+
+it('a tool that a busy guest has marked by chance does not displace it', async () => {
+  const guest = await connect('a', 1);
+  await cluster.until(guest.write(1));
+  const tool = await connect('b', 2);
+  await cluster.until(guest.flush());
+  const outcome = Promise.allSettled([tool.write(2)]);
+  await cluster.turns(100, 200);
+  await cluster.until(guest.write(3));
+  expect(await cluster.until(outcome)).toMatchObject([{ reason: REFUSED }]);
+});

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import {
   allowsManyWriters,
+  CHANCE_MARK_MS,
   countsReads,
   FIRST_TERM,
   GUARD_MS,
@@ -10,6 +11,7 @@ import {
   MARKS,
   markOf,
   mayClaim,
+  skipsGuard,
   UNKNOWN_POSITION,
   VOID_TICKET,
 } from '../../../src/volume/writers/rule.ts';
@@ -56,8 +58,13 @@ test('a flush after the connection marks a client, and a later read of sector 0 
   expect(markOf(at(1), at(1), at(1))).toBe('none');
 });
 
-test('the guard delays a newcomer without a clear mark, and afterwards admits it only with a mark', () => {
+test('a mark skips the guard, unless the client boots, or is a tool that has only just connected', () => {
+  expect(MARKS.filter((mark) => skipsGuard(mark, CHANCE_MARK_MS))).toEqual(['marked', 'shared']);
+  expect(MARKS.filter((mark) => skipsGuard(mark, CHANCE_MARK_MS - 1))).toEqual(['shared']);
+});
+
+test('after its wait, the guard admits a newcomer only with a mark', () => {
   const verdicts = (waitedMs: number) => Object.fromEntries(MARKS.map((mark) => [mark, judgeNewcomer(mark, waitedMs)]));
-  expect(verdicts(GUARD_MS - 1)).toEqual({ none: 'wait', booted: 'wait', marked: 'claim', shared: 'claim' });
+  expect(verdicts(GUARD_MS - 1)).toEqual({ none: 'wait', booted: 'wait', marked: 'wait', shared: 'wait' });
   expect(verdicts(GUARD_MS)).toEqual({ none: 'refuse', booted: 'claim', marked: 'claim', shared: 'claim' });
 });

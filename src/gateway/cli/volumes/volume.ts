@@ -171,7 +171,8 @@ function addDisconnect(volume: Command, session: CliSession): void {
     details:
       "Use it when a VM's host has failed: fence the host, disconnect the volume, then start the VM elsewhere. " +
       'Once the command returns, no write from the closed connections can reach the volume. A client that is ' +
-      'still running and configured to reconnect will attach again.',
+      'still running can reconnect. From feature level 8, it can then only read until it is restarted, unless the ' +
+      'volume has many writers.',
     options: [
       repeatable(
         '--client <address>',

@@ -134,7 +134,8 @@ export function disconnectClients(volume: Target, client?: ClientView): void {
     body: (
       <p>
         This closes the connections of {who} to <StrongName text={volume.name} />. Requests in flight fail, and a guest
-        may see I/O errors. A client that is configured to reconnect attaches again.
+        may see I/O errors. A client that reconnects can only read until it is restarted, unless the volume has many
+        writers.
       </p>
     ),
     action: 'Disconnect',
