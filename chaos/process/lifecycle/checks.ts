@@ -51,5 +51,8 @@ export async function audit(operator: Operator): Promise<void> {
     return isDeepStrictEqual(listed.sort(), expected);
   });
   expectEqual(operator, 'the volumes and snapshots', listed, expected);
-  expectEqual(operator, 'the trash', await command(operator, operator, 'listTrash', { query }), []);
+  const trashed = await command(operator, operator, 'listTrash', { query });
+  // Each revert and shrink leaves the former state there.
+  const unexpected = trashed.filter(({ name }) => !/@before-(revert|shrink)-/.test(name));
+  expectEqual(operator, 'the trash', unexpected, []);
 }

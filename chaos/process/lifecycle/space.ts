@@ -39,6 +39,7 @@ async function shrinkAndTrim(operator: Operator): Promise<void> {
     return volume;
   };
   await complete(operator, shrinking(operator, await createFull(), BLOCK_BYTES));
+  await command(operator, operator, 'emptyTrash', {});
   const trimmed = [await createFull(), await createFull()];
   // Two snapshots compete for one name, so that one is aborted.
   const body = { name: operator.newName('s') };
