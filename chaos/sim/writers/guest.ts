@@ -102,6 +102,11 @@ export class Guest {
     for (const connection of this.connections) connection?.close(departure);
   }
 
+  /** True until the node has released all connections. */
+  get isAttached(): boolean {
+    return this.connections.some((connection) => connection?.isReleased === false);
+  }
+
   hasId(id: number): boolean {
     return this.connections.some((connection) => connection?.logged?.client.saved.id === id);
   }

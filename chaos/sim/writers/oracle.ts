@@ -74,6 +74,15 @@ export class Oracle {
     this.views = new Map();
   }
 
+  /** A restarted node cannot tell a TCP guest from a crashed one on its host, whose connection it had not released. */
+  dataDied(node: SimNode): void {
+    const guests = this.sim.guests.all.filter(
+      (guest) => guest.options.node === node && guest.options.transport === 'tcp' && guest.isAttached,
+    );
+    for (const guest of guests)
+      if (guests.some((other) => other !== guest && other.options.host === guest.options.host)) this.excused.add(guest);
+  }
+
   watch(target: BugTarget): void {
     const node = this.sim.node(target.name);
     wrap(target.volumes, 'update', (update) => (record, missed) => {

@@ -162,6 +162,10 @@ export class WritersSimulation extends SimCluster {
   applied(): void {}
 
   dataDied(): void {
-    for (const [node, clients] of this.clients) if (node.data === null) clients.died();
+    for (const [node, clients] of this.clients) {
+      if (node.data !== null) continue;
+      this.oracle.dataDied(node);
+      clients.died();
+    }
   }
 }
