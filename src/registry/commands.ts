@@ -127,7 +127,8 @@ const hasKeyFields = ({ keys, requestIds, signOuts, addedByTenant, sso, suspensi
 
 const hasPeopleFields = ({ sso, hiddenShares }: User) => (sso?.profile ?? hiddenShares) !== undefined;
 
-function setsManyWriters(command: Command): boolean {
+function usesWriterRule(command: Command): boolean {
+  if (command.type === 'resize') return command.keepsClients === true;
   if (command.type === 'create') return command.manyWriters === true;
   if (command.type === 'publishVolumes') return command.members.some(({ manyWriters }) => manyWriters);
   if (command.type === 'promoteReplica') return command.volume.manyWriters === true;
@@ -137,8 +138,7 @@ function setsManyWriters(command: Command): boolean {
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
-  if (setsManyWriters(command)) return FEATURES.oneWriter;
-  if (command.type === 'resize' && command.keepsClients) return FEATURES.oneWriter;
+  if (usesWriterRule(command)) return FEATURES.oneWriter;
   if (hasBasis(command)) return Math.max(PAST_FEATURES.basis, COMMANDS[command.type].level);
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return PAST_FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))

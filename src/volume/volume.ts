@@ -5,11 +5,13 @@
  */
 import { ArchipelagoError, assert, type Epoch, type Log, type PageRef, pause, SerialQueue } from '../base/index.ts';
 import type { ObjectName, VolumeStore } from '../blocker/index.ts';
+import type { WriterRecord } from '../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
 import { ChangeSignal } from './change-signal.ts';
 import type { FinalHandOverState, HandOverState, Ownership, VolumeContext } from './context.ts';
 import type { Extent } from './device.ts';
+import { isProtected } from './forwarding/presence.ts';
 import { RemoteVolume } from './forwarding/remote-volume.ts';
 import { DedupWindows, nextSession, SentSequences } from './forwarding/sequences.ts';
 import { OwnershipLease, type SealCheck } from './lease.ts';
@@ -113,6 +115,11 @@ export class Volume {
   private get hasWriterElsewhere(): boolean {
     const writer = this.servedVolume?.map.writer ?? null;
     return writer !== null && writer.node !== this.context.node && !this.allowsManyWriters;
+  }
+
+  /** Resolves to true if the guard protects the writer. */
+  isProtected(writer: WriterRecord): Promise<boolean> {
+    return isProtected(this.context, this, writer);
   }
 
   /** Sends a request of a local client to the owner's gate. `beforeRetry` may throw to give it up. */

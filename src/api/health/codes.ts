@@ -34,7 +34,7 @@ export const HEALTH_CODES = {
   'devices-waiting': code('Mapped devices are waiting', 'critical'),
   'io-errors': code('Clients get I/O errors', 'critical'),
   'attach-failing': code('Clients cannot attach', 'critical'),
-  'writer-refused': code('A second writer was refused', 'warning'),
+  'writer-refused': code('A writer was refused', 'warning'),
   'client-limit': code('Client limit reached', 'warning'),
   'object-index-failing': code('The object index is failing', 'critical'),
   'gateway-failing': code('Object gateway failing', 'warning', 'critical'),

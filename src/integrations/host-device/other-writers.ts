@@ -4,7 +4,7 @@
  */
 import type { VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client/client.ts';
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, supports } from '../../base/index.ts';
 import type { HostDevices } from './host-devices.ts';
 import { attributeOf, hasItsDevice } from './identity.ts';
 import { type DeviceRecord, isHelperRunning, isOfOtherCluster, readRecord } from './record.ts';
@@ -45,12 +45,14 @@ export async function prepareWritableMap(
     // The record is read after the clients, because a concurrent `map` on this host may be creating the device.
     const record = await findDevice(devices, volume.id, clusterId);
     const host = { node, helperPid: record?.helperPid ?? null };
-    if (purpose === 'incoming' && record !== null && isStandingUnknown(current, host) && (await hasWritten(record))) {
+    if (purpose === 'incoming' && record !== null && mayBeDisplaced(current, host) && (await hasWritten(record))) {
       await removeIfUnused(devices, volume.id);
       return true;
     }
     const [other] = conflictingClients(current, host, purpose);
     if (other === undefined) return canWrite(ownClient(current, host)) || removeIfUnused(devices, volume.id);
+    // Version 0.7.0 has no --incoming, so a script could not migrate its guests during a rolling upgrade.
+    if (purpose === 'device' && !supports((await api('clusterStatus')).level, 'oneWriter')) return true;
     if (clock.nowMs() >= deadline) throw inUseError(volume.name, other, purpose);
     await pause(clock, POLL_MS);
   }
@@ -71,12 +73,12 @@ export function conflictingClients(volume: AttachedVolume, host: MappingHost, pu
 }
 
 /**
- * Returns true if another client may have displaced this host's device. A node omits the standing when the volume's
- * owner is slow, and the target of a migration must not get an outdated device then.
+ * Returns true if another client may displace this host's device before the guest arrives. Even the writer is displaced
+ * if the source writes for the first time during the migration.
  */
-export function isStandingUnknown(volume: AttachedVolume, host: MappingHost): boolean {
+export function mayBeDisplaced(volume: AttachedVolume, host: MappingHost): boolean {
   const own = ownClient(volume, host);
-  if (own?.standing !== undefined || volume.manyWriters || volume.hold.mode === 'shared') return false;
+  if (volume.manyWriters || volume.hold.mode === 'shared') return false;
   return volume.attached.some((client) => client !== own && canWrite(client));
 }
 

@@ -4,7 +4,7 @@
  */
 
 import { randomInt } from 'node:crypto';
-import { type Clock, processExists, type VolumeId } from '../../base/index.ts';
+import { type Clock, processExists, supports, type VolumeId } from '../../base/index.ts';
 import type { BackupParts, NodeStore } from '../../blocker/index.ts';
 import type { Peers } from '../../cluster/data-peers.ts';
 import { IndexChild, type IndexChildOptions } from '../../cluster/index-child.ts';
@@ -164,7 +164,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
 }
 
 function createClientTable(
-  { config, clientStorage, request, clock, log }: DataServicesOptions,
+  { config, clientStorage, request, level, clock, log }: DataServicesOptions,
   parts: () => Pick<DataServices, 'volumes' | 'writers'>,
 ): ClientTable {
   return new ClientTable({
@@ -173,11 +173,12 @@ function createClientTable(
     recordOf: (id) => parts().volumes.recordById(id),
     newId: () => randomInt(1, 2 ** 48),
     onRefused({ id, ...client }) {
-      log.warn({ volume: id, ...client }, 'refused a second writer');
+      log.warn({ volume: id, ...client }, 'refused a writer');
       // Without a quorum the event is lost, and the log and the health finding remain.
       request('propose', { type: 'noteRefusal', id, node: config.name, ...client }).catch(() => undefined);
     },
     onNameChange: (id, link, event) => parts().writers.update(id, link, event),
+    isRuleEnabled: () => supports(level?.() ?? 0, 'oneWriter'),
     hasStickyOpen(id) {
       const holders = parts().volumes.recordById(id)?.hold?.holders ?? [];
       return holders.some(({ node, sticky }) => node === config.name && sticky);

@@ -200,7 +200,7 @@ export const VOLUME_EVENTS = {
     const volume = registry.byId(id);
     if (volume === null || !isVisible(volume)) return null;
     const client = pid === null ? address : `process ${pid}`;
-    const message = `Volume ${volume.name} refused a second writer, ${client} at ${node}`;
+    const message = `Volume ${volume.name} refused a writer, ${client} at ${node}`;
     return { type: 'volume.writerRefused', message, volumes: [volume], nodes: [node], details: { address, pid } };
   },
   snapshotGroup: ({ value }, { registry }) => describeGroupSnapshot(value, registry),

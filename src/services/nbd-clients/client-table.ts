@@ -73,6 +73,8 @@ export interface ClientTableOptions {
   readonly onRefused: (client: RefusedClient) => void;
   /** Called after each change of a link that has reserved a name. */
   readonly onNameChange?: (id: VolumeId, link: Link, event: WriterNote['event']) => void;
+  /** Returns true once the cluster's feature level has the one-writer rule. */
+  readonly isRuleEnabled?: () => boolean;
   /** A sticky open at this node declares that a guest is still running. */
   readonly hasStickyOpen?: (id: VolumeId) => boolean;
   readonly clock: Clock;
@@ -137,7 +139,9 @@ export class ClientTable implements ClientLog, KnownClients {
       const isAddressedSince = (before: number) =>
         entry.links.some(({ address }) => isAddressedBy(disconnected, address, before));
       const { saved } = entry.client;
-      if (saved.ticket !== null && isAddressedSince(entry.disconnects))
+      // A client that has been idle since the rule began has no ticket yet.
+      const isKnown = saved.ticket !== null || (saved.hasWritten && this.options.isRuleEnabled?.() === true);
+      if (isKnown && isAddressedSince(entry.disconnects))
         Object.assign(saved, { id: this.options.newId(), ticket: VOID_TICKET });
       // A missed order may have addressed another client.
       entry.isDismissed ||= isAddressedSince(disconnected.count - 1);
@@ -284,7 +288,7 @@ export class ClientTable implements ClientLog, KnownClients {
       { id: this.options.newId(), resets, ticket: null, mark: 'none', hasWritten: false, isRefused: false },
       details?.isResumed || details?.isReadOnly ? UNKNOWN_POSITION : null,
     );
-    if (details?.isReadOnly) client.countsReads = false;
+    if (details?.isReadOnly) client.reads = 'nothing';
     const history = { disconnects: disconnected?.count ?? 0, isDismissed: false, lostMs: null, reservedUntilMs: 0 };
     return this.insert({ volume, identity, client, links: [], ...history });
   }

@@ -11,14 +11,13 @@ import { IoQueue } from '../io-queue.ts';
 import type { Volume } from '../volume.ts';
 import type { ClientConnection, SavedClient, Standing } from './client.ts';
 import type { WriterRequest, WriterState } from './gate.ts';
-import { isProtected } from './guard.ts';
 import {
-  countsReads,
   isBeyondFirstSector,
   isSameTerm,
   judgeNewcomer,
   markOf,
   mayClaim,
+  meaningOfReads,
   NO_CLIENT,
   skipsGuard,
   termOf,
@@ -89,7 +88,7 @@ export class ClientRequests implements Sender {
     const { client } = this.connection;
     if (client.connectedAt !== null) return;
     client.connectedAt = UNKNOWN_POSITION;
-    client.unreadSinceMs = this.context.clock.nowMs();
+    client.lacksStartRead = true;
     if (this.isRuleEnabled) client.connectedAt = (await this.observeBriefly())?.position ?? UNKNOWN_POSITION;
   }
 
@@ -139,22 +138,23 @@ export class ClientRequests implements Sender {
       io.done(error);
       return;
     }
-    const { saved } = this;
-    if (io.kind === IO_READ) {
-      if (io.offset === 0) this.connection.client.unreadSinceMs = Number.NEGATIVE_INFINITY;
-      if (io.offset === 0 && saved.mark === 'marked' && this.connection.client.countsReads) saved.mark = 'booted';
-    } else if (io.kind !== IO_FLUSH && saved.hasWritten) this.wrote();
+    const { client } = this.connection;
+    if (changes(io.kind) && client.saved.hasWritten) this.wrote();
+    if (io.kind === IO_READ && io.offset === 0) {
+      client.lacksStartRead = false;
+      if (client.saved.mark === 'marked' && (client.reads ?? 'nothing') !== 'nothing') client.saved.mark = 'booted';
+    }
     this.pass(io);
   }
 
   // ---- tickets ----
 
-  private needsPreparation({ kind }: VolumeIo): boolean {
+  private needsPreparation({ kind, offset }: VolumeIo): boolean {
     const { client } = this.connection;
     if (kind === IO_FLUSH) return false;
     if (this.volume.allowsManyWriters) return kind !== IO_READ && client.sharing !== this.volume.sharings;
     if (client.saved.ticket !== null) return client.isPreparing;
-    return kind !== IO_READ || client.countsReads !== false;
+    return kind !== IO_READ || (client.reads === 'boots' ? offset === 0 : client.reads !== 'nothing');
   }
 
   private async prepareAll(): Promise<void> {
@@ -209,12 +209,15 @@ export class ClientRequests implements Sender {
     const { client, isHostDevice } = this.connection;
     const { sizeBytes } = this.volume.record;
     // After a restart of the node, a starting guest that was not saved would continue its predecessor's connection.
-    if (offset === 0 && client.countsReads === null) await this.connection.save();
-    client.countsReads ??=
-      countsReads(isHostDevice, sizeBytes) && countsReads(isHostDevice, sizeBytes, await this.readFirstSector());
-    if (!client.countsReads) return;
+    if (offset === 0 && client.reads === null) await this.connection.save();
+    client.reads ??=
+      meaningOfReads(isHostDevice, sizeBytes) === 'nothing'
+        ? 'nothing'
+        : meaningOfReads(isHostDevice, sizeBytes, await this.readFirstSector());
+    if (client.reads === 'nothing') return;
     if (offset === 0) client.startReadAt = (await this.ask('observe')).position;
-    if (isBeyondFirstSector(offset, length)) await this.takeTicket(CHANGES_TIMEOUT_MS, VOID_TICKET);
+    if (client.reads === 'counted' && isBeyondFirstSector(offset, length))
+      await this.takeTicket(CHANGES_TIMEOUT_MS, VOID_TICKET);
   }
 
   private readFirstSector(): Promise<Uint8Array | undefined> {
@@ -291,11 +294,11 @@ export class ClientRequests implements Sender {
     for (; ; await pause(context.clock, GUARD_POLL_MS)) {
       this.expectWaitingChanges();
       if (saved.isRefused) return false;
-      if (skipsGuard(saved.mark, context.clock.nowMs() - this.connection.client.unreadSinceMs)) return true;
+      if (skipsGuard(saved.mark, this.connection.client.lacksStartRead, context.clock.nowMs() - beganMs)) return true;
       const { writer, isExempt } = await this.ask('observe');
       if (isExempt || writer?.client === saved.id) break;
       if (!mayClaim(saved, writer)) return false;
-      if (writer === null || !(await isProtected(context, volume, writer))) break;
+      if (writer === null || !(await volume.isProtected(writer))) break;
       const verdict = judgeNewcomer(saved.mark, context.clock.nowMs() - beganMs);
       if (verdict === 'refuse') return false;
       if (verdict === 'claim') break;

@@ -1,7 +1,7 @@
 /** What the rule of `rule.ts` needs to know about a client. The client's node keeps it, also across its restarts. */
 import { SerialQueue, type VolumeId } from '../../base/index.ts';
 import type { Term } from '../../mapper/index.ts';
-import { type FlushPosition, type Mark, UNKNOWN_POSITION } from './rule.ts';
+import { type FlushPosition, type Mark, type ReadMeaning, UNKNOWN_POSITION } from './rule.ts';
 
 /** The part that outlives the node's process. */
 export interface SavedClient {
@@ -22,10 +22,10 @@ export class Client {
   connectedAt: FlushPosition | null;
   /** When the client last read sector 0, before its ticket. */
   startReadAt = UNKNOWN_POSITION;
-  /** When a new client connected, until it reads sector 0. */
-  unreadSinceMs = Number.NEGATIVE_INFINITY;
+  /** True for a new client until it reads sector 0, as every QEMU does and a tool may not. */
+  lacksStartRead = false;
   /** Null until the client's first read. */
-  countsReads: boolean | null = null;
+  reads: ReadMeaning | null = null;
   /** The value of `Volume.sharings` when the client last wrote as one of many. */
   sharing = -1;
   /** Serializes the preparations of requests, across all connections. */

@@ -26,12 +26,22 @@ export const VOID_TICKET: Term = { epoch: 0, count: 1 };
 
 /** How long the guard delays a claim. It is below the 30 s after which Linux resets a disk. */
 export const GUARD_MS = 20_000;
-/** A tool writes right after its handshake, so the flush of a busy guest can mark it by chance. */
+/** The flush of a busy guest can mark a tool by chance. That guest then writes again within this time. */
 export const CHANCE_MARK_MS = 500;
 /** The target of a migration reads the whole of its flash memory, long before the switch. */
 const MAX_FLASH_BYTES = 64 << 20;
-/** So does QEMU read the tables of qcow2, and the key slots of LUKS. */
-const IMAGE_MAGICS = ['QFI\xfb', 'LUKS'];
+/** So does QEMU read the key slots of LUKS, and the tables of qcow2, QED, VMDK, VHDX, VHD, VDI and Parallels. */
+const LUKS_MAGIC = 'LUKS';
+const IMAGE_MAGICS = [
+  'QFI\xfb',
+  'QED\0',
+  'KDMV',
+  'vhdxfile',
+  'conectix',
+  '<<< ',
+  'WithouFreSpacExt',
+  'WithoutFreeSpace',
+];
 
 /**
  * `booted` is a mark after which the client has read sector 0, as a starting guest does. `shared` is for a client that
@@ -59,13 +69,19 @@ export function allowsManyWriters({ manyWriters, hold }: VolumeRecord, level: nu
   return manyWriters === true || hold?.mode === 'shared' || !supports(level, 'oneWriter');
 }
 
+/** What a client's reads show: nothing, only whether it `boots`, or also what it has seen, so that they are `counted`. */
+export type ReadMeaning = 'nothing' | 'boots' | 'counted';
+
 /**
- * Returns false where the target of a migration reads before the switch. The kernel scans a host device as soon as it
- * appears. Without `firstSector`, the result is true if the content decides.
+ * Reads are not counted where the target of a migration reads before the switch. The kernel scans a host device as soon
+ * as it appears, and QEMU reads an image's header again after the switch. Without `firstSector`, the result is `counted`
+ * if the content decides.
  */
-export function countsReads(isHostDevice: boolean, sizeBytes: number, firstSector?: Uint8Array): boolean {
-  if (isHostDevice || sizeBytes <= MAX_FLASH_BYTES) return false;
-  return firstSector === undefined || !IMAGE_MAGICS.includes(String.fromCharCode(...firstSector.subarray(0, 4)));
+export function meaningOfReads(isHostDevice: boolean, sizeBytes: number, firstSector?: Uint8Array): ReadMeaning {
+  if (isHostDevice || sizeBytes <= MAX_FLASH_BYTES) return 'nothing';
+  const header = String.fromCharCode(...(firstSector ?? []));
+  if (header.startsWith(LUKS_MAGIC)) return 'boots';
+  return IMAGE_MAGICS.some((magic) => header.startsWith(magic)) ? 'nothing' : 'counted';
 }
 
 /** Every QEMU reads sector 0 at its start, so that does not count. */
@@ -93,9 +109,9 @@ export function mayClaim({ id, ticket }: Claimant, writer: WriterRecord | null):
   return writer?.client === id || (ticket !== null && isSameTerm(ticket, termOf(writer)));
 }
 
-/** `unreadMs` is the age of a client that has never read sector 0, and otherwise infinite. */
-export function skipsGuard(mark: Mark, unreadMs: number): boolean {
-  return mark === 'shared' || (mark === 'marked' && unreadMs >= CHANCE_MARK_MS);
+/** Returns true if a claim that has waited for `waitedMs` may proceed, wherever the writer is. */
+export function skipsGuard(mark: Mark, lacksStartRead: boolean, waitedMs: number): boolean {
+  return mark === 'shared' || (mark === 'marked' && (!lacksStartRead || waitedMs >= CHANCE_MARK_MS));
 }
 
 /** The guard's decision on a claim that it has delayed for `waitedMs`, while the writer is present and quiet. */

@@ -20,7 +20,7 @@ requireTools(['chromium'])("a volume's page", () => {
     await expect(client.write(0, new Uint8Array(4096))).rejects.toThrow();
 
     const page = await openDashboard(browser(), cluster(), { route: `#/volumes/${id}` });
-    await sees(page, 'A second writer was refused');
+    await sees(page, 'A writer was refused');
     await sees(card(page, 'Clients'), 'Refused');
     await expectAccessible(page);
     await chooseFromMenu(page, 'Allow many writers');

@@ -121,15 +121,21 @@ withTools('one writer', () => {
     });
   }
 
-  daemonTest('a boot after a flush of the running guest is not taken for a migration', async () => {
-    const { guest, uri } = await runningGuest('n2');
-    const second = await startGuest(uri);
-    await guest.flush();
-    expect(await second.send('read 0 4k')).toBe('ok');
-    const writing = second.write(2);
-    expect(await outcomeOf(writing)).toBe('delayed');
-    expect([await guest.write(3), await writing]).toEqual(['ok', REFUSED]);
-  });
+  for (const header of ['none', 'LUKS']) {
+    daemonTest(
+      `a boot after a flush of the running guest is not taken for a migration (header: ${header})`,
+      async () => {
+        const { guest, uri } = await runningGuest('n2');
+        for (const [offset, byte] of Buffer.from(header).entries()) await guest.send(`write -P ${byte} ${offset} 1`);
+        const second = await startGuest(uri);
+        await guest.flush();
+        expect(await second.send('read 0 4k')).toBe('ok');
+        const writing = second.write(2);
+        expect(await outcomeOf(writing)).toBe('delayed');
+        expect([await guest.write(3), await writing]).toEqual(['ok', REFUSED]);
+      },
+    );
+  }
 
   daemonTest('`volume disconnect` lets a new guest start, and refuses the old one when it reconnects', async () => {
     const { name, guest, uri } = await runningGuest('n2');

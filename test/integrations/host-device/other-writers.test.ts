@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import {
   type AttachedVolume,
   conflictingClients,
-  isStandingUnknown,
   type MapPurpose,
+  mayBeDisplaced,
 } from '../../../src/integrations/host-device/other-writers.ts';
 
 const GUEST = { node: 'n2', isDevice: false, readOnly: false };
@@ -42,11 +42,11 @@ it.each<[string, Situation, MapPurpose[]]>([
   );
 });
 
-it('doubts a device without a standing, but only beside another client and under the rule', () => {
-  const isUnknown = (attached: object[], mode: string | null = null) =>
-    isStandingUnknown({ attached, hold: { mode } } as AttachedVolume, { node: 'n1', helperPid: 7 });
-  expect([isUnknown([DEVICE, GUEST]), isUnknown([GUEST])]).toEqual([true, true]);
-  expect(isUnknown([DEVICE])).toBe(false);
-  expect(isUnknown([{ ...DEVICE, standing: 'writer' }, GUEST])).toBe(false);
-  expect(isUnknown([DEVICE, GUEST], 'shared')).toBe(false);
+it("doubts even the writer's device, but only beside another client and under the rule", () => {
+  const isDoubted = (attached: object[], mode: string | null = null) =>
+    mayBeDisplaced({ attached, hold: { mode } } as AttachedVolume, { node: 'n1', helperPid: 7 });
+  expect([isDoubted([DEVICE, GUEST]), isDoubted([GUEST])]).toEqual([true, true]);
+  expect(isDoubted([DEVICE])).toBe(false);
+  expect(isDoubted([{ ...DEVICE, standing: 'writer' }, GUEST])).toBe(true);
+  expect(isDoubted([DEVICE, GUEST], 'shared')).toBe(false);
 });

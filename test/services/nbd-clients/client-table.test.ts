@@ -19,6 +19,7 @@ class Node {
   private readonly template = ownedDisk().volume(DISK);
   readonly records = new Map<VolumeId, VolumeRecord>();
   isSticky = false;
+  isRuleEnabled = true;
   process = this.create();
 
   constructor() {
@@ -32,7 +33,11 @@ class Node {
 
   private create() {
     const recordOf = (each: VolumeId) => this.records.get(each) ?? null;
-    return newTable(this.machine, { recordOf, hasStickyOpen: () => this.isSticky });
+    return newTable(this.machine, {
+      recordOf,
+      hasStickyOpen: () => this.isSticky,
+      isRuleEnabled: () => this.isRuleEnabled,
+    });
   }
 
   addVolume(each: VolumeId): void {
@@ -317,6 +322,14 @@ describe('a disconnect order', () => {
     const returned = node.attach(GUEST);
     returned.depart(LOST);
     expect([stateOf(returned).ticket, node.awaited]).toEqual([VOID_TICKET, GUEST]);
+  });
+
+  test.each([true, false])('voids a writer from before the rule if the rule is enabled: %s', (isRuleEnabled) => {
+    const node = Object.assign(new Node(), { isRuleEnabled });
+    const guest = node.attach(GUEST);
+    Object.assign(guest.client.saved, { mark: 'shared', hasWritten: true });
+    node.order(null);
+    expect(stateOf(guest).ticket).toEqual(isRuleEnabled ? VOID_TICKET : null);
   });
 
   test('does not apply to a later client', async () => {

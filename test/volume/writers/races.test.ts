@@ -19,7 +19,6 @@ let saveMs = 0;
 function startTable(node: string): ClientTable {
   const table: ClientTable = new ClientTable({
     storage: {
-      start: () => read(device, 0),
       read: () => structuredClone(stored.get(node) ?? []),
       write: async (clients) => {
         const copy = structuredClone(clients);
@@ -169,6 +168,7 @@ it('a tool that a busy guest has marked by chance does not displace it', async (
   await cluster.until(guest.write(1));
   const tool = await connect('b', 2);
   await cluster.until(guest.flush());
+  await cluster.turns(10, 5000);
   const outcome = Promise.allSettled([tool.write(2)]);
   await cluster.turns(100, 200);
   await cluster.until(guest.write(3));

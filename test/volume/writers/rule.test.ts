@@ -3,7 +3,6 @@ import type { VolumeRecord } from '../../../src/registry/index.ts';
 import {
   allowsManyWriters,
   CHANCE_MARK_MS,
-  countsReads,
   FIRST_TERM,
   GUARD_MS,
   isBeyondFirstSector,
@@ -11,6 +10,7 @@ import {
   MARKS,
   markOf,
   mayClaim,
+  meaningOfReads,
   skipsGuard,
   UNKNOWN_POSITION,
   VOID_TICKET,
@@ -28,11 +28,12 @@ test('a volume has one writer from level 8, unless it is set to many or has a sh
 
 test("reads count, except where a migration's target reads before the switch", () => {
   const sector = (text: string) => Buffer.from(text.padEnd(512, '\0'), 'latin1');
-  expect(countsReads(false, 64 * MIB + 512, sector('\xebc\x90'))).toBe(true);
-  expect(countsReads(false, 64 * MIB, sector(''))).toBe(false);
-  expect(countsReads(true, 1024 * MIB, sector(''))).toBe(false);
-  expect(countsReads(false, 1024 * MIB, sector('QFI\xfb'))).toBe(false);
-  expect(countsReads(false, 1024 * MIB, sector('LUKS\xba\xbe'))).toBe(false);
+  expect(meaningOfReads(false, 64 * MIB + 512, sector('\xebc\x90'))).toBe('counted');
+  expect(meaningOfReads(false, 64 * MIB, sector(''))).toBe('nothing');
+  expect(meaningOfReads(true, 1024 * MIB, sector(''))).toBe('nothing');
+  expect(meaningOfReads(false, 1024 * MIB, sector('QFI\xfb'))).toBe('nothing');
+  expect(meaningOfReads(false, 1024 * MIB, sector('LUKS\xba\xbe'))).toBe('boots');
+  expect(meaningOfReads(false, 1024 * MIB, sector('QED\0'))).toBe('nothing');
   expect([isBeyondFirstSector(0, 512), isBeyondFirstSector(1, 512)]).toEqual([false, true]);
 });
 
@@ -58,9 +59,10 @@ test('a flush after the connection marks a client, and a later read of sector 0 
   expect(markOf(at(1), at(1), at(1))).toBe('none');
 });
 
-test('a mark skips the guard, unless the client boots, or is a tool that has only just connected', () => {
-  expect(MARKS.filter((mark) => skipsGuard(mark, CHANCE_MARK_MS))).toEqual(['marked', 'shared']);
-  expect(MARKS.filter((mark) => skipsGuard(mark, CHANCE_MARK_MS - 1))).toEqual(['shared']);
+test('a mark skips the guard, unless the client boots, or may be a tool', () => {
+  expect(MARKS.filter((mark) => skipsGuard(mark, true, CHANCE_MARK_MS))).toEqual(['marked', 'shared']);
+  expect(MARKS.filter((mark) => skipsGuard(mark, true, CHANCE_MARK_MS - 1))).toEqual(['shared']);
+  expect(MARKS.filter((mark) => skipsGuard(mark, false, 0))).toEqual(['marked', 'shared']);
 });
 
 test('after its wait, the guard admits a newcomer only with a mark', () => {

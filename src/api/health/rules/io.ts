@@ -121,9 +121,9 @@ function checkRefusedWriters({ nodes }: ClusterView): HealthProblem | false {
   const list = listOf(refusals, ({ name, node }) => `${name} at node ${node}`);
   return {
     code: 'writer-refused',
-    message: `A second writer was refused, and is still attached: ${list}. Its writes fail.`,
+    message: `A client was refused as a writer, and is still attached: ${list}. Its writes fail.`,
     hint:
-      '`archipelago volume info NAME` names the client. Stop it if its guest was started twice. To make it the ' +
+      '`archipelago volume info NAME` names the client. Stop it if its guest was started twice or disconnected. To make it the ' +
       'writer, stop both clients and start it again. For a cluster file system, run ' +
       '`archipelago volume writers NAME many` and restart it.',
     affected: [...new Set(refusals.map(({ name }) => name))].map((name) => ({ kind: 'volume', name })),

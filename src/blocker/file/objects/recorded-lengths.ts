@@ -182,7 +182,9 @@ function nullIfMissing(error: unknown, what: string): null {
 }
 
 export function truncatedError(path: string, sizeBytes: number, recordedBytes: number): ArchipelagoError {
-  return new ArchipelagoError('io-error', `${path} is truncated: it has ${sizeBytes} of its ${recordedBytes} bytes`, {
-    hint: 'restore the file; `archipelago scrub run` names what is affected, and lets backups continue without it',
+  // NBD carries no hint, so the message names the next step.
+  const message = `${path} is truncated to ${sizeBytes} of ${recordedBytes} bytes; run \`archipelago scrub run\``;
+  return new ArchipelagoError('io-error', message, {
+    hint: 'restore the file; the scrub names what is affected, and lets backups and rescues continue without it',
   });
 }

@@ -39,8 +39,8 @@ export function RefusalNotice({ volume: { attached } }: { volume: VolumeInfoView
   if (refused.length === 0) return null;
   return (
     <Notice tone="warning">
-      <strong>A second writer was refused:</strong> {formatList(refused.map(clientName))}. Its writes fail. Stop it if
-      it was started twice. For a cluster file system, allow many writers and restart it.
+      <strong>A writer was refused:</strong> {formatList(refused.map(clientName))}. Its writes fail. Stop it if it was
+      started twice or disconnected. For a cluster file system, allow many writers and restart it.
     </Notice>
   );
 }

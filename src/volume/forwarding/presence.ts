@@ -1,8 +1,8 @@
-/** Finds out whether the guard of `rule.ts` protects a volume's writer, which only the writer's node knows. */
+/** Finds out whether the guard of `writers/rule.ts` protects a volume's writer, which only the writer's node knows. */
 import type { WriterRecord } from '../../mapper/index.ts';
 import type { VolumeContext } from '../context.ts';
-import { DONE, PRESENCE, presenceCodec, presenceReplyCodec } from '../forwarding/wire.ts';
 import type { Volume } from '../volume.ts';
+import { DONE, PRESENCE, presenceCodec, presenceReplyCodec } from './wire.ts';
 
 /** Short, because the node's lease is checked only between calls. */
 const CALL_TIMEOUT_MS = 250;
