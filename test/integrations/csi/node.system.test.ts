@@ -151,7 +151,7 @@ describe('staging', () => {
       stagingTargetPath: path,
     } = await published(fileSystem(MODE[access], 'xfs', ['noatime']));
     await stage();
-    expect(host.attach.mock.calls).toEqual([[{ ...attaching, readOnly }]]);
+    expect(host.attach.mock.calls).toEqual([[{ ...attaching, readOnly, isForMount: true }]]);
     expect(host.mountVolume.mock.calls).toMatchObject([
       [{ device, path, fileSystem: 'xfs', readOnly, options: ['noatime'] }],
     ]);
