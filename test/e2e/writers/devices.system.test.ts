@@ -43,7 +43,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'qemu-io'])('a mapped volume 
     await qemuIo(device, 'write -P 1 1M 4k');
     await qemuIo(await there.volume('map', 'moved', '--incoming'), 'write -P 2 1M 4k');
     const user = await open(device);
-    const kept = await here.tryVolume('map', 'moved').finally(() => user.close());
+    const kept = await here.tryVolume('map', 'moved', '--incoming').finally(() => user.close());
     expect(kept).toMatchObject({ stdout: `${device}\n`, stderr: expect.stringContaining('can no longer write') });
     expect(await here.tryVolume('map', 'moved')).toMatchObject(inUse);
     await there.volume('unmap', 'moved');
