@@ -45,10 +45,8 @@ export async function prepareWritableMap(
     // The record is read after the clients, because a concurrent `map` on this host may be creating the device.
     const record = await findDevice(devices, volume.id, clusterId);
     const host = { node, helperPid: record?.helperPid ?? null };
-    if (purpose === 'incoming' && record !== null && mayBeDisplaced(current, host) && (await hasWritten(record))) {
-      await removeIfUnused(devices, volume.id);
-      return true;
-    }
+    if (purpose === 'incoming' && record !== null && mayBeDisplaced(current, host) && (await hasWritten(record)))
+      return (await removeIfUnused(devices, volume.id)) || canWrite(ownClient(current, host));
     const [other] = conflictingClients(current, host, purpose);
     if (other === undefined) return canWrite(ownClient(current, host)) || removeIfUnused(devices, volume.id);
     // Version 0.7.0 has no --incoming, so a script could not migrate its guests during a rolling upgrade.
