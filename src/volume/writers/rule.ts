@@ -69,13 +69,13 @@ export function allowsManyWriters({ manyWriters, hold }: VolumeRecord, level: nu
   return manyWriters === true || hold?.mode === 'shared' || !supports(level, 'oneWriter');
 }
 
-/** What a client's reads show: nothing, only whether it `boots`, or also what it has seen, so that they are `counted`. */
+/** A client's reads are `counted`, or show only whether it `boots`, or mean nothing. */
 export type ReadMeaning = 'nothing' | 'boots' | 'counted';
 
 /**
  * Reads are not counted where the target of a migration reads before the switch. The kernel scans a host device as soon
- * as it appears, and QEMU reads an image's header again after the switch. Without `firstSector`, the result is `counted`
- * if the content decides.
+ * as it appears, and QEMU reads an image's header again after the switch. Without `firstSector`, the result is
+ * `counted` if the content decides.
  */
 export function meaningOfReads(isHostDevice: boolean, sizeBytes: number, firstSector?: Uint8Array): ReadMeaning {
   if (isHostDevice || sizeBytes <= MAX_FLASH_BYTES) return 'nothing';

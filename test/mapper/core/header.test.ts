@@ -70,7 +70,7 @@ describe('a volume header', () => {
     const bytes = new Uint8Array(40).fill(7);
     const view = viewOf(bytes);
     view.setUint32(0, 0x41725668);
-    view.setUint16(4, 3);
+    view.setUint16(4, 4);
     view.setUint32(8, 40);
     view.setUint32(36, crc32(bytes.subarray(0, 36)));
     expect(codeOf(() => decodeHeader(bytes, volume))).toBe('unsupported-version');

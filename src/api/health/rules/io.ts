@@ -123,8 +123,8 @@ function checkRefusedWriters({ nodes }: ClusterView): HealthProblem | false {
     code: 'writer-refused',
     message: `A client was refused as a writer, and is still attached: ${list}. Its writes fail.`,
     hint:
-      '`archipelago volume info NAME` names the client. Stop it if its guest was started twice or disconnected. To make it the ' +
-      'writer, stop both clients and start it again. For a cluster file system, run ' +
+      '`archipelago volume info NAME` names the client. Stop it if its guest was started twice or disconnected. ' +
+      'To make it the writer, stop both clients and start it again. For a cluster file system, run ' +
       '`archipelago volume writers NAME many` and restart it.',
     affected: [...new Set(refusals.map(({ name }) => name))].map((name) => ({ kind: 'volume', name })),
   };
