@@ -175,7 +175,7 @@ export const BUGS: readonly Bug[] = [
   {
     name: 'files-keep-maps-for-ever',
     mistake: "a volume can be cloned from a map that has outlived the object's tombstone",
-    seed: 17,
+    seed: 26,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ generations }) => {
       const { neededAtMs } = generations as unknown as { neededAtMs: Map<Generation, number> };

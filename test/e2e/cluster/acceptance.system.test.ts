@@ -162,6 +162,7 @@ print(h.pread(512, size - 512) == b'\\x06' * 512)`;
 
   it('7: seven concurrent first writes to one block create one object', async () => {
     await cluster().createVolume('seventh', '16M');
+    await cluster().setWriters('seventh', 'many');
     const before = objects();
     const writes = Array.from({ length: 7 }, (_, place) =>
       qemuIo(uri('seventh', cluster().names[place % 3]), `write -P ${place + 1} ${4096 + place * 512} 512`),

@@ -4,6 +4,7 @@ import { chmodSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, statS
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import type { StoreKeysView } from '../../../src/api/store-keys.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { type Cluster, newCluster, startCluster } from '../support/cluster.ts';
@@ -39,7 +40,7 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     expect(await problems(cluster)).toEqual([]);
   });
 
-  it('are replaced on three nodes under verified I/O, and a slot that a node needs stays', async () => {
+  longOnly(it)('are replaced on three nodes under verified I/O, and a slot that a node needs stays', async () => {
     const cluster = await startCluster({ nodes: 3, isEncrypted: true });
     const [oldKey, key] = [readFileSync(cluster.keyFile, 'utf8'), newKey()];
     await cluster.down();
@@ -82,38 +83,41 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     for (const secret of [key.trim(), body.key.slice(0, 40)]) expect(logs.join()).not.toContain(secret);
   });
 
-  it('stop a job, a node and a recovery if they are missing or wrong, and the store stays unchanged', async () => {
-    const cluster = await startCluster({ nodes: 1, store: 'file', isEncrypted: true });
-    const key = readFileSync(cluster.keyFile, 'utf8');
-    await qemuIo(cluster.uri('first', 'n1'), 'write -P 5 0 1M', 'flush');
-    writeKey(cluster, 'store.key');
-    expect((await cluster.cli(['volume', 'du'])).stderr).toContain('is wrong');
-    await eventually('health reports the key', async () =>
-      (await cluster.admin('n1').request('health')).findings.some(({ code }) => code === 'store-key-unusable'),
-    );
-    expect(await problems(cluster)).toEqual([finding('error', 'store-key', 'is wrong')]);
-    await cluster.down();
+  longOnly(it)(
+    'stop a job, a node and a recovery if they are missing or wrong, and the store stays unchanged',
+    async () => {
+      const cluster = await startCluster({ nodes: 1, store: 'file', isEncrypted: true });
+      const key = readFileSync(cluster.keyFile, 'utf8');
+      await qemuIo(cluster.uri('first', 'n1'), 'write -P 5 0 1M', 'flush');
+      writeKey(cluster, 'store.key');
+      expect((await cluster.cli(['volume', 'du'])).stderr).toContain('is wrong');
+      await eventually('health reports the key', async () =>
+        (await cluster.admin('n1').request('health')).findings.some(({ code }) => code === 'store-key-unusable'),
+      );
+      expect(await problems(cluster)).toEqual([finding('error', 'store-key', 'is wrong')]);
+      await cluster.down();
 
-    const before = changeTimes(cluster);
-    const up = () => cluster.cli(['up', '--detach']);
-    const node = new NewNode(cluster, 'n2');
-    node.prepare('n1');
-    const restore = () => cluster.cli(['cluster', 'restore', '--config', node.config]);
-    const recover = () => cluster.cli(['node', 'recover', '--config', configOf(cluster, 'n1'), '--i-accept-loss']);
-    for (const command of [up, restore, recover]) expect(await command()).toMatchObject(refusal('is wrong'));
-    rmSync(cluster.keyFile);
-    for (const command of [up, restore]) expect(await command()).toMatchObject(refusal('does not exist'));
-    editConfig(cluster, 'n1', /^keyFile.*/m, '');
-    expect(await up()).toMatchObject(refusal('is encrypted, but this node has no key'));
-    expect(changeTimes(cluster)).toEqual(before);
+      const before = changeTimes(cluster);
+      const up = () => cluster.cli(['up', '--detach']);
+      const node = new NewNode(cluster, 'n2');
+      node.prepare('n1');
+      const restore = () => cluster.cli(['cluster', 'restore', '--config', node.config]);
+      const recover = () => cluster.cli(['node', 'recover', '--config', configOf(cluster, 'n1'), '--i-accept-loss']);
+      for (const command of [up, restore, recover]) expect(await command()).toMatchObject(refusal('is wrong'));
+      rmSync(cluster.keyFile);
+      for (const command of [up, restore]) expect(await command()).toMatchObject(refusal('does not exist'));
+      editConfig(cluster, 'n1', /^keyFile.*/m, '');
+      expect(await up()).toMatchObject(refusal('is encrypted, but this node has no key'));
+      expect(changeTimes(cluster)).toEqual(before);
 
-    writeKey(cluster, 'store.key', key);
-    expect(await restore()).toMatchObject({ status: 0 });
-    await node.start();
-    await qemuIo(node.uri('first'), 'read -P 5 0 1M');
-  });
+      writeKey(cluster, 'store.key', key);
+      expect(await restore()).toMatchObject({ status: 0 });
+      await node.start();
+      await qemuIo(node.uri('first'), 'read -P 5 0 1M');
+    },
+  );
 
-  it('are checked before a node joins, and a running node can replace a lost one', async () => {
+  longOnly(it)('are checked before a node joins, and a running node can replace a lost one', async () => {
     const cluster = await startCluster({ nodes: 1, store: 'file', isEncrypted: true });
     const { token } = await cluster.json<{ token: string }>('cluster', 'invite');
     const joinWith = (file: string) => cluster.cli(['cluster', 'join', token, '--name', 'n2', '--key-file', file]);

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { ACCESS_MODE } from '../../../src/integrations/csi/messages.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { startCluster } from '../support/cluster.ts';
@@ -86,7 +87,7 @@ requireTools(['root', 'perl', 'losetup', 'mkfs.ext4', 'resize2fs', 'blkid', 'fsc
     writeFileSync(pod.file, 'not fenced', { flush: true });
   });
 
-  daemonTest("returns a group's members and the limits of its claims to a restored site", async () => {
+  longOnly(daemonTest)("returns a group's members and the limits of its claims to a restored site", async () => {
     const [host, backups] = [temporaryDirectory(), join(temporaryDirectory(), 'backups')];
     const [lost, restored] = await Promise.all([startCluster({ nodes: 1 }), startCluster({ nodes: 1 })]);
     const driver = await Driver.start(lost, 'n1', host);

@@ -7,6 +7,7 @@ import { beforeAll, describe, expect } from 'vitest';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import { bootSector, problemsOfDisk, problemsOfReports } from '../../../chaos/process/qemu/guest.ts';
 import { TravellingGuest } from '../../../chaos/process/qemu/travel.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ADMIN_PATH, qemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -50,7 +51,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     expect((await volumesOf(cluster(), 'nas')).filter((name) => !name.includes('@archipelago-backup'))).toEqual([]);
   });
 
-  daemonTest('unmaps the devices that a migrated guest has left behind, and no others', async () => {
+  longOnly(daemonTest)('unmaps the devices that a migrated guest has left behind, and no others', async () => {
     const first = await new ProxmoxHost(cluster(), 'n1', 'left').add();
     const second = first.peer(cluster(), 'n2');
     const [left, local, arriving, used] = ['vm-100-a', 'vm-101-a', 'vm-102-a', 'vm-103-a'] as const;
@@ -89,58 +90,61 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     await second.call('free_image', left);
   });
 
-  daemonTest('takes a removed disk from its guest at once, and deletes it after its last client', async () => {
-    const first = await new ProxmoxHost(cluster(), 'n1', 'gone').add();
-    const second = first.peer(cluster(), 'n2');
-    const [disk, cloudInit] = [await first.allocate(100, 1024), await first.allocate(100, 4, 'vm-100-cloudinit')];
-    await qemuIo(await first.activate(disk), 'write -P 1 0 4k');
-    for (const name of ['idle', 'mapped']) await first.call('volume_snapshot', disk, name);
-    const clone = await first.call('clone_image', disk, 101, 'idle');
-    await Promise.all([first.activate(disk, 'mapped'), first.activate(cloudInit)]);
-    const { id } = await cluster().info(`gone.${disk}`);
-    const file = await open(await first.path(disk));
-    atTestEnd(() => file.close());
+  longOnly(daemonTest)(
+    'takes a removed disk from its guest at once, and deletes it after its last client',
+    async () => {
+      const first = await new ProxmoxHost(cluster(), 'n1', 'gone').add();
+      const second = first.peer(cluster(), 'n2');
+      const [disk, cloudInit] = [await first.allocate(100, 1024), await first.allocate(100, 4, 'vm-100-cloudinit')];
+      await qemuIo(await first.activate(disk), 'write -P 1 0 4k');
+      for (const name of ['idle', 'mapped']) await first.call('volume_snapshot', disk, name);
+      const clone = await first.call('clone_image', disk, 101, 'idle');
+      await Promise.all([first.activate(disk, 'mapped'), first.activate(cloudInit)]);
+      const { id } = await cluster().info(`gone.${disk}`);
+      const file = await open(await first.path(disk));
+      atTestEnd(() => file.close());
 
-    // `pvesm free` on a host that cannot see whether the guest runs, and then `qm destroy`.
-    second.guests = { 100: { node: 'there' } };
-    await expect(second.call('free_image', disk)).rejects.toThrow('is in use at the node n1');
-    second.guests = { 100: { node: 'here' } };
-    for (const each of [disk, cloudInit]) await second.call('free_image', each);
-    expect(await second.list()).toEqual([clone]);
-    expect((await cluster().info(`gone.removed-${id}.${disk}`)).labels).toEqual({ 'proxmox/removed': 'trash' });
+      // `pvesm free` on a host that cannot see whether the guest runs, and then `qm destroy`.
+      second.guests = { 100: { node: 'there' } };
+      await expect(second.call('free_image', disk)).rejects.toThrow('is in use at the node n1');
+      second.guests = { 100: { node: 'here' } };
+      for (const each of [disk, cloudInit]) await second.call('free_image', each);
+      expect(await second.list()).toEqual([clone]);
+      expect((await cluster().info(`gone.removed-${id}.${disk}`)).labels).toEqual({ 'proxmox/removed': 'trash' });
 
-    // The next guest with this id is on the host of the old devices, of which one is still open.
-    first.guests = { 100: { node: 'here' } };
-    second.guests = { 100: { node: 'there' } };
-    expect(await first.allocate(100, 1024)).toBe(disk);
-    await eventually('only the open disk is pending, and its path is free', async () => {
-      // A busy machine can exceed the time of an unmap.
-      first.ageLocks();
-      for (const host of [first, second]) await host.call('status');
-      if (first.links().includes(disk)) return false;
-      return isDeepStrictEqual(await volumesOf(cluster(), 'gone'), [`removed-${id}.${disk}`, disk, clone]);
-    });
-    await qemuIo(await first.activate(disk), 'read -P 0 0 4k');
-    expect((await file.read(Buffer.alloc(1), 0, 1, 0)).buffer[0]).toBe(1);
+      // The next guest with this id is on the host of the old devices, of which one is still open.
+      first.guests = { 100: { node: 'here' } };
+      second.guests = { 100: { node: 'there' } };
+      expect(await first.allocate(100, 1024)).toBe(disk);
+      await eventually('only the open disk is pending, and its path is free', async () => {
+        // A busy machine can exceed the time of an unmap.
+        first.ageLocks();
+        for (const host of [first, second]) await host.call('status');
+        if (first.links().includes(disk)) return false;
+        return isDeepStrictEqual(await volumesOf(cluster(), 'gone'), [`removed-${id}.${disk}`, disk, clone]);
+      });
+      await qemuIo(await first.activate(disk), 'read -P 0 0 4k');
+      expect((await file.read(Buffer.alloc(1), 0, 1, 0)).buffer[0]).toBe(1);
 
-    await file.close();
-    await eventually('the disk is in the trash', async () => {
-      first.ageLocks();
-      for (const host of [first, second]) await host.call('status');
-      return (await trashOf(cluster(), 'gone')).includes(`removed-${id}.${disk}`);
-    });
-    expect((await trashOf(cluster(), 'gone')).map((name) => name.replace(/^removed-\d+\./, '')).sort()).toEqual([
-      disk,
-      `${disk}@idle`,
-      `${disk}@mapped`,
-    ]);
-    expect((await first.mapped()).map(({ name }) => name)).toEqual([`gone.${disk}`]);
+      await file.close();
+      await eventually('the disk is in the trash', async () => {
+        first.ageLocks();
+        for (const host of [first, second]) await host.call('status');
+        return (await trashOf(cluster(), 'gone')).includes(`removed-${id}.${disk}`);
+      });
+      expect((await trashOf(cluster(), 'gone')).map((name) => name.replace(/^removed-\d+\./, '')).sort()).toEqual([
+        disk,
+        `${disk}@idle`,
+        `${disk}@mapped`,
+      ]);
+      expect((await first.mapped()).map(({ name }) => name)).toEqual([`gone.${disk}`]);
 
-    await cluster().json('trash', 'restore', `gone.removed-${id}.${disk}`);
-    await second.call('status');
-    await cluster().json('volume', 'rename', `gone.removed-${id}.${disk}`, 'gone.vm-102-disk-0');
-    for (const each of ['vm-102-disk-0', clone]) await second.io(each, 'read -P 1 0 4k');
-  });
+      await cluster().json('trash', 'restore', `gone.removed-${id}.${disk}`);
+      await second.call('status');
+      await cluster().json('volume', 'rename', `gone.removed-${id}.${disk}`, 'gone.vm-102-disk-0');
+      for (const each of ['vm-102-disk-0', clone]) await second.io(each, 'read -P 1 0 4k');
+    },
+  );
 
   daemonTest('refuses to remove a disk that a guest with another id may be using on another host', async () => {
     const first = await new ProxmoxHost(cluster(), 'n1', 'lent').add();
@@ -170,7 +174,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     expect([await host.mapped(), host.links()]).toEqual([[], []]);
   });
 
-  daemonTest('serves the guests that have started before host devices became the default', async () => {
+  longOnly(daemonTest)('serves the guests that have started before host devices became the default', async () => {
     const first = await new ProxmoxHost(cluster(), 'n1', 'upgraded', { 'archipelago-devices': 0 }).add();
     const second = first.peer(cluster(), 'n2');
     const [disk, other] = [await first.allocate(100, 64 * 1024), await first.allocate(101, 1024)];
@@ -242,7 +246,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       expect([await host.mapped(), host.links()]).toEqual([[], []]);
     });
 
-    daemonTest('grows a disk as QEMU sees it, also that of another guest', async () => {
+    longOnly(daemonTest)('grows a disk as QEMU sees it, also that of another guest', async () => {
       const host = await addStorage();
       const disk = await host.allocate(9999, 16 * 1024, 'vm-9999-pvc-0b2a4d3e');
       await host.call('volume_resize', disk, 24 * MIB, 0);
@@ -287,46 +291,49 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       expect(problemsOfDisk(readFileSync(image), guest.reports().length)).toEqual([]);
     });
 
-    daemonTest('clones templates, snapshots and stopped guests, and moves a disk to another guest', async () => {
-      const host = await addStorage();
-      const disk = await host.allocate(100, 4096);
-      await host.io(disk, 'write -P 1 0 64k');
-      await host.call('volume_snapshot', disk, 'old');
-      await host.io(disk, 'write -P 2 0 64k');
-      await host.activate(disk, 'old');
-      const ofSnapshot = await host.call('clone_image', disk, 101, 'old');
-      const ofDisk = await host.call('clone_image', disk, 101, null);
+    longOnly(daemonTest)(
+      'clones templates, snapshots and stopped guests, and moves a disk to another guest',
+      async () => {
+        const host = await addStorage();
+        const disk = await host.allocate(100, 4096);
+        await host.io(disk, 'write -P 1 0 64k');
+        await host.call('volume_snapshot', disk, 'old');
+        await host.io(disk, 'write -P 2 0 64k');
+        await host.activate(disk, 'old');
+        const ofSnapshot = await host.call('clone_image', disk, 101, 'old');
+        const ofDisk = await host.call('clone_image', disk, 101, null);
 
-      await host.activate(disk);
-      const base = await host.call('create_base', disk);
-      await host.call('volume_resize', base, 8 * MIB, 0);
-      await host.activate(base);
-      const linked = await host.call('clone_image', base, 102, null);
-      expect([base, ofSnapshot, ofDisk, linked, await host.allocate(100, 4)]).toEqual([
-        'base-100-disk-0',
-        'vm-101-disk-0',
-        'vm-101-disk-1',
-        'vm-102-disk-0',
-        'vm-100-disk-1',
-      ]);
-      await host.call('free_image', base);
+        await host.activate(disk);
+        const base = await host.call('create_base', disk);
+        await host.call('volume_resize', base, 8 * MIB, 0);
+        await host.activate(base);
+        const linked = await host.call('clone_image', base, 102, null);
+        expect([base, ofSnapshot, ofDisk, linked, await host.allocate(100, 4)]).toEqual([
+          'base-100-disk-0',
+          'vm-101-disk-0',
+          'vm-101-disk-1',
+          'vm-102-disk-0',
+          'vm-100-disk-1',
+        ]);
+        await host.call('free_image', base);
 
-      await host.call('volume_snapshot', linked, 'kept');
-      await host.activate(linked);
-      expect(await host.call('rename_volume', linked, 101, null)).toBe(`${host.storage}:vm-101-disk-2`);
-      await host.io(ofSnapshot, 'read -P 1 0 64k');
-      await host.io(ofDisk, 'read -P 2 0 64k');
-      await host.io('vm-101-disk-2', 'read -P 2 0 64k', 'read -P 0 7M 1M');
-      expect(await host.list(101)).toEqual([ofSnapshot, ofDisk, 'vm-101-disk-2']);
-      expect((await volumesOf(cluster(), host.storage)).filter((name) => name.includes('@'))).toEqual([
-        'vm-101-disk-2@kept',
-      ]);
-      expect((await cluster().info(`${host.storage}.vm-101-disk-2`)).labels).toEqual({
-        'proxmox/prefix': host.storage,
-        'proxmox/vmid': '101',
-      });
-      expect(await host.mapped()).toEqual([]);
-    });
+        await host.call('volume_snapshot', linked, 'kept');
+        await host.activate(linked);
+        expect(await host.call('rename_volume', linked, 101, null)).toBe(`${host.storage}:vm-101-disk-2`);
+        await host.io(ofSnapshot, 'read -P 1 0 64k');
+        await host.io(ofDisk, 'read -P 2 0 64k');
+        await host.io('vm-101-disk-2', 'read -P 2 0 64k', 'read -P 0 7M 1M');
+        expect(await host.list(101)).toEqual([ofSnapshot, ofDisk, 'vm-101-disk-2']);
+        expect((await volumesOf(cluster(), host.storage)).filter((name) => name.includes('@'))).toEqual([
+          'vm-101-disk-2@kept',
+        ]);
+        expect((await cluster().info(`${host.storage}.vm-101-disk-2`)).labels).toEqual({
+          'proxmox/prefix': host.storage,
+          'proxmox/vmid': '101',
+        });
+        expect(await host.mapped()).toEqual([]);
+      },
+    );
 
     daemonTest('formats, mounts, backs up, grows and rolls back a container', async () => {
       const host = await addStorage();
@@ -361,7 +368,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       expect([await host.mapped(), await trashOf(cluster(), host.storage)]).toEqual([[], []]);
     });
 
-    daemonTest('moves disks to and from other storages, while the guest runs too', async () => {
+    longOnly(daemonTest)('moves disks to and from other storages, while the guest runs too', async () => {
       const host = await addStorage();
       const [stream, file] = [join(host.directory, 'stream'), join(host.directory, 'disk.raw')];
       const size = 5 * MIB + 512;
@@ -403,7 +410,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       expect(await host.list(400)).toEqual([]);
     });
 
-    daemonTest('serves the special disks, and keeps the temporary ones out of the trash', async () => {
+    longOnly(daemonTest)('serves the special disks, and keeps the temporary ones out of the trash', async () => {
       const host = await addStorage();
       // Cloud-init asks for the path, and then probes for the disk.
       const path = await host.path('vm-100-cloudinit');

@@ -50,6 +50,8 @@ export class CachedDisk {
   static async create(setting: Setting, ...nodes: readonly string[]): Promise<CachedDisk> {
     const disk = new CachedDisk(setting);
     await setting.cluster.createVolume(disk.name, `${VOLUME_MIB}M`, nodes[0]);
+    // The scenarios keep their devices across migrations, and write beside them to make their caches stale.
+    await setting.cluster.setWriters(disk.name, 'many');
     for (const node of nodes) {
       disk.devices.set(node, (await disk.runAt(node, 'map', '--driver', setting.driver)).trim());
       setting.atEnd(() => disk.runAt(node, 'unmap'));
