@@ -100,11 +100,13 @@ function accessCluster(cluster: Cluster, directory: string | null): Archipelago 
     mapped: throughPageCache(cluster, OWNER, at(OWNER)),
     forwarded: {
       ...at(FORWARDER, OWNER),
-      // A volume follows its writer, unless another writer is attached at the owner.
+      // A volume follows its writer, unless another writer is attached at the owner. The open allows both.
       around: ({ name }, body) =>
         withNbd(cluster.uri(name, OWNER), async (client) => {
+          const admin = cluster.admin(OWNER);
+          await admin.call('POST', volumePath(name, 'open'), { shared: true });
           await client.write(0, DATA);
-          return body();
+          return body().finally(() => admin.call('POST', volumePath(name, 'close')));
         }),
     },
     collectGarbage: () => collect(cluster.admin(OWNER)),

@@ -114,14 +114,14 @@ export class ImageTree {
   private async resolveAllowed({ what, path }: DiskImage, role: string, name: string): Promise<string> {
     const { allowedDirectory } = this;
     const named = `${what} refers to ${role}, '${abbreviate(name, MAX_SHOWN_CHARACTERS)}'`;
-    if (name.length > MAX_PATH_CHARACTERS)
-      throw new ArchipelagoError('corrupt', `${named}, which is longer than any path`);
     if (allowedDirectory === null) {
       throw new ArchipelagoError('conflict', `${named}, but only the image itself may be read`, {
         reason: 'backing-file',
         hint: 'if you trust the image, allow the directory of that file with --allow-backing DIR',
       });
     }
+    if (name.length > MAX_PATH_CHARACTERS)
+      throw new ArchipelagoError('corrupt', `${named}, which is longer than any path`);
     // QEMU would interpret such a name as a URL or as options.
     if (name === '' || /^[^/]*:/.test(name))
       throw new ArchipelagoError('conflict', `${named}, which is not a file path`);

@@ -66,7 +66,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   },
   'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },
   'docs/guides/encryption.md': { '*': { test: 'e2e/encryption/keys.system.test.ts' } },
-  'docs/guides/moving-to-encryption.md': { '*': { test: 'e2e/encryption/move.system.test.ts' } },
+  'docs/guides/moving-to-encryption.md': { '*': { test: 'e2e/encryption/move.long.test.ts' } },
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/openstack.md': { '*': { test: 'e2e/openstack/cloud/guide.ts' } },
   'docs/guides/proxmox.md': {

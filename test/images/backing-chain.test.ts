@@ -15,6 +15,6 @@ it('refuses a huge backing file name with a short error', async () => {
   writeFileSync(path, image);
   for (const allowBacking of [null, directory])
     await expect(ImageTree.of({ what, path, format: 'qcow2' }, allowBacking)).rejects.toThrow(
-      /^.{1,400}longer than any path$/,
+      allowBacking === null ? /^.{1,400}only the image itself may be read$/ : /^.{1,400}longer than any path$/,
     );
 });

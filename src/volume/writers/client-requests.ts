@@ -193,7 +193,7 @@ export class ClientRequests implements Sender {
     }
   }
 
-  /** The term stands still while a volume has many writers, so afterwards the first of them to write may stay. */
+  /** The term does not advance while a volume has many writers, so afterwards the first of them to write may stay. */
   private async joinWriters(): Promise<void> {
     const { sharings } = this.volume;
     const state = this.isRuleEnabled ? await this.ask('ticket') : null;
