@@ -7,6 +7,8 @@ import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
 import { ArchipelagoError, abbreviate, EMPTY, isSystemError } from '../base/index.ts';
+import type { ImageSource } from './copy.ts';
+import { fileSource } from './endpoints.ts';
 import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, SIGNATURE_BYTES } from './formats.ts';
 import { referencesOf, type VmdkExtent } from './references.ts';
 
@@ -21,12 +23,14 @@ export interface DiskImage {
   readonly what: string;
   readonly path: string;
   readonly format: DiskFormat;
+  /** The file is a sealed copy. QEMU reads its plaintext at the socket. */
+  readonly sealed?: { readonly source: ImageSource; readonly socket: string } | undefined;
 }
 
 /** A QEMU block node. */
 export interface Tree {
   readonly driver: string;
-  readonly file: FileNode;
+  readonly file: FileNode | NbdNode;
   readonly backing?: Tree | null;
   readonly 'data-file'?: FileNode;
 }
@@ -36,6 +40,12 @@ interface FileNode {
   readonly filename: string;
 }
 
+interface NbdNode {
+  readonly driver: 'nbd';
+  readonly server: { readonly type: 'unix'; readonly path: string };
+}
+
+const nbdNode = (path: string): NbdNode => ({ driver: 'nbd', server: { type: 'unix', path } });
 const fileNode = (filename: string): FileNode => ({ driver: 'file', filename });
 
 /** One image of a backing chain, which is checked separately. */
@@ -76,18 +86,19 @@ export class ImageTree {
   }
 
   private async link(image: DiskImage, depth: number): Promise<Tree> {
-    const { path, format, what } = image;
+    const { path, format, what, sealed } = image;
     if (depth === MAX_DEPTH)
       throw new ArchipelagoError(
         'invalid-argument',
         `${what} is in a backing chain that is circular or longer than ${MAX_DEPTH} images`,
       );
-    const { backing, dataFile, extents } = await withFile(path, (file) => referencesOf(file, format, what));
+    const read = (file: ImageSource) => referencesOf(file, format, what);
+    const { backing, dataFile, extents } = await (sealed ? read(sealed.source) : withFile(path, read));
     const descriptor = extents === null ? null : await this.descriptor(image, extents);
     const dataPath = dataFile === null ? path : await this.resolveAllowed(image, 'a data file', dataFile);
     const own: Tree = {
       driver: DISK_DRIVERS[format],
-      file: fileNode(descriptor ?? path),
+      file: sealed && descriptor === null ? nbdNode(sealed.socket) : fileNode(descriptor ?? path),
       ...(dataFile === null ? {} : { 'data-file': fileNode(dataPath) }),
     };
     this.links.push({ what, tree: { ...own, backing: null }, dataPath: descriptor === null ? dataPath : null });
@@ -194,13 +205,8 @@ async function checkLength(path: string, needed: number): Promise<void> {
     });
 }
 
-async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {
-  let file: FileHandle;
-  try {
-    file = await open(path);
-  } catch (error) {
-    throw ArchipelagoError.from(error, `opening ${path}`);
-  }
+async function withFile<T>(path: string, read: (file: ImageSource) => Promise<T>): Promise<T> {
+  const file = await fileSource(path);
   try {
     return await read(file);
   } finally {
@@ -208,10 +214,7 @@ async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>)
   }
 }
 
-async function formatOf(file: FileHandle): Promise<string> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(SIGNATURE_BYTES), 0, SIGNATURE_BYTES, 0);
-  return formatByContent(buffer.subarray(0, bytesRead), EMPTY);
-}
+const formatOf = async (file: ImageSource) => formatByContent(await file.read(0, SIGNATURE_BYTES), EMPTY);
 
 async function realPath(path: string, what: string): Promise<string> {
   try {

@@ -5,10 +5,11 @@ import { basename, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { ImageSource } from './copy.ts';
-import { type Disk, openDisk, sparseFile } from './disk.ts';
+import { type Disk, type DiskOptions, openDisk, sparseFile } from './disk.ts';
 import { fileSource, nbdSource, streamSource } from './endpoints.ts';
 import {
   chooseFormat,
+  type DiskFormat,
   formatByContent,
   formatByName,
   type ImageFormat,
@@ -16,17 +17,17 @@ import {
   isPacked,
   SIGNATURE_BYTES,
 } from './formats.ts';
-import type { UnpackLimit } from './limits.ts';
 import { descriptorOf, isNbd } from './locations.ts';
 import { isRbd, rbdSource } from './rbd-image.ts';
-import { decompress, diskInArchive, type Layer, spool } from './unpack.ts';
+import { serveSource } from './source-server.ts';
+import { decompress, diskInArchive, type Layer, type SpoolOptions, spool } from './unpack.ts';
 
 /** A compressed OVA with a compressed disk has three layers. */
 const MAX_LAYERS = 4;
 /** Below this total, reading the holes is faster than starting QEMU to locate them. */
 const MANY_HOLES_BYTES = 64 * 1024 * 1024;
 
-export interface ImageRequest {
+export interface ImageRequest extends SpoolOptions {
   /** A file, `-`, an NBD URI or an RBD image. */
   readonly source: string;
   /** Null requires the extension and the content to agree; `auto` uses only the content. */
@@ -46,11 +47,7 @@ export async function openImage(
 /** Returns the disk inside `outer`. `outer` is closed with the disk, or on failure. */
 export async function unwrapImage(
   outer: Layer,
-  {
-    format,
-    allowBacking,
-    temporaryFileLimit,
-  }: Omit<ImageRequest, 'source'> & { readonly temporaryFileLimit?: UnpackLimit },
+  { format, allowBacking, ...spooling }: Omit<ImageRequest, 'source'>,
   signal: AbortSignal,
 ): Promise<ImageSource | Disk> {
   let layer = outer;
@@ -63,23 +60,19 @@ export async function unwrapImage(
       const { what, fileName } = layer;
       const named = formatByName(fileName);
       // A fixed VHD has its signature only at the end.
-      if (layer.path === null && (named === 'vhd' || requested === 'vhd'))
-        layer = await spool(layer, signal, temporaryFileLimit);
+      if (layer.path === null && (named === 'vhd' || requested === 'vhd')) layer = await spool(layer, signal, spooling);
       const chosen =
         requested === 'raw'
           ? 'raw'
           : chooseFormat({ what, requested, named, found: await detectFormat(layer.source), isInner: depth > 0 });
-      if (chosen === 'raw') return layer.path === null ? layer.source : await withoutHoles(layer, layer.path);
+      if (chosen === 'raw')
+        return layer.path === null || layer.isSealed ? layer.source : await withoutHoles(layer, layer.path);
       if (isPacked(chosen)) {
         layer = decompress(layer, chosen);
       } else {
-        const file =
-          layer.path === null ? await spool(layer, signal, temporaryFileLimit) : { ...layer, path: layer.path };
+        const file = layer.path === null ? await spool(layer, signal, spooling) : { ...layer, path: layer.path };
         layer = file;
-        if (isDisk(chosen)) {
-          const disk = await openDisk({ what, path: file.path, format: chosen }, { allowBacking, signal });
-          return closingBoth(disk, file.source);
-        }
+        if (isDisk(chosen)) return closingBoth(await openLayer(file, chosen, { allowBacking, signal }), file.source);
         layer = await diskInArchive(file);
       }
       // The requested format applied to this layer, not to its content.
@@ -93,6 +86,21 @@ export async function unwrapImage(
     throw error;
   } finally {
     signal.removeEventListener('abort', abort);
+  }
+}
+
+async function openLayer(layer: Layer & { path: string }, format: DiskFormat, options: DiskOptions): Promise<Disk> {
+  const { what, path, source } = layer;
+  if (!layer.isSealed) return openDisk({ what, path, format }, options);
+  const server = await serveSource(source);
+  try {
+    return closingBoth(
+      await openDisk({ what, path, format, sealed: { source, socket: server.socket } }, options),
+      server,
+    );
+  } catch (error) {
+    await server.close();
+    throw error;
   }
 }
 

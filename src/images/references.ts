@@ -3,9 +3,11 @@
  * these names, so they must not be opened without a check. Layouts: QEMU's docs/interop/qcow2.txt, and VMware's Virtual
  * Disk Format 5.0.
  */
-import type { FileHandle } from 'node:fs/promises';
 import { ArchipelagoError } from '../base/index.ts';
+import type { ImageSource } from './copy.ts';
 import type { DiskFormat } from './formats.ts';
+
+type ImageBytes = Pick<ImageSource, 'sizeBytes' | 'read'>;
 
 const QCOW2_HEADER_BYTES = 104;
 const QCOW2_EXTERNAL_DATA = 4n;
@@ -40,11 +42,11 @@ export interface VmdkExtent {
 
 const NONE: References = { backing: null, dataFile: null, extents: null };
 
-export async function referencesOf(file: FileHandle, format: DiskFormat, what: string): Promise<References> {
+export async function referencesOf(file: ImageBytes, format: DiskFormat, what: string): Promise<References> {
   if (format === 'qcow2') return qcow2References(await bytesAt(file, 0, MAX_HEADER_BYTES));
   if (format === 'vmdk') return vmdkReferences(file, what);
   if (format === 'vhd') {
-    const { size } = await file.stat();
+    const size = file.sizeBytes ?? 0;
     const footer = await bytesAt(file, Math.max(0, size - SECTOR_BYTES), SECTOR_BYTES);
     if (footer.length === SECTOR_BYTES && footer.readUInt32BE(60) === VHD_DIFFERENCING) {
       throw new ArchipelagoError('invalid-argument', `${what} is a differencing image`, {
@@ -85,7 +87,7 @@ function extensionsOf(header: Buffer, start: number): Map<number, string> {
   return extensions;
 }
 
-async function vmdkReferences(file: FileHandle, what: string): Promise<References> {
+async function vmdkReferences(file: ImageBytes, what: string): Promise<References> {
   const header = await bytesAt(file, 0, SECTOR_BYTES);
   const magic = header.toString('latin1', 0, 4);
   if (magic === 'COWD') return NONE;
@@ -120,7 +122,6 @@ function parentOf(descriptor: string): References['backing'] {
   return { name: /^\s*parentFileNameHint\s*=\s*"([^"]*)"/im.exec(descriptor)?.[1] ?? '', format: 'vmdk' };
 }
 
-async function bytesAt(file: FileHandle, offset: number, length: number): Promise<Buffer> {
-  const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, offset);
-  return buffer.subarray(0, bytesRead);
+async function bytesAt(file: ImageBytes, offset: number, length: number): Promise<Buffer> {
+  return offset < (file.sizeBytes ?? 0) ? Buffer.from(await file.read(offset, length)) : Buffer.alloc(0);
 }

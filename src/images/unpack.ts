@@ -10,6 +10,7 @@ import { fileSource, handleSink, streamSource } from './endpoints.ts';
 import { type PackedFormat, UNPACKERS, withoutExtension } from './formats.ts';
 import { limitedSink, type UnpackLimit } from './limits.ts';
 import { cannotStart } from './qemu-nbd.ts';
+import { SealedCopy } from './sealed-copy.ts';
 
 const PIECE_BYTES = 1024 * 1024;
 
@@ -22,6 +23,8 @@ export interface Layer {
   readonly source: ImageSource;
   /** A path at which other programs can open the layer; null if only this process can read it. */
   readonly path: string | null;
+  /** The file at `path` is a sealed copy, so only `source` has the content. */
+  readonly isSealed?: boolean;
 }
 
 /** Debian packages whose name differs from that of the program. */
@@ -35,25 +38,37 @@ const MAX_LIST_BYTES = 16 * 1024 * 1024;
 export function decompress(layer: Layer, format: PackedFormat): Layer {
   const { what, source } = layer;
   const [name, ...args] = UNPACKERS[format];
+  const program = startWithInput(name, args, `${what} is damaged or incomplete`, layer);
+  return { what, fileName: withoutExtension(layer.fileName), path: null, source: sourceOf(program, source) };
+}
+
+function startWithInput(
+  name: string,
+  args: readonly string[],
+  complaint: string,
+  { what, source }: Pick<Layer, 'what' | 'source'>,
+): Program {
   let failure: ArchipelagoError | null = null;
-  const program = start(name, args, `${what} is damaged or incomplete`, async () => {
+  const program = start(name, args, complaint, async () => {
     await fed;
     return failure;
   });
-  // If the decompressor closes its input early, it reports the reason itself.
+  // If the program closes its input early, it reports the reason itself.
   const fed = pipeline(Readable.from(buffersOf(source)), program.child.stdin).catch((error: NodeJS.ErrnoException) => {
     if (!isSystemError(error, 'EPIPE') && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
       failure = ArchipelagoError.from(error, `reading ${what}`);
   });
-  return { what, fileName: withoutExtension(layer.fileName), path: null, source: sourceOf(program, source) };
+  return program;
 }
 
 /** Extracts the archive's disk. There must be exactly one. */
-export async function diskInArchive({ what, path, source }: Layer & { path: string }): Promise<Layer> {
+export async function diskInArchive({ what, path, source, isSealed }: Layer & { path: string }): Promise<Layer> {
   // These options keep tar from treating the path as a remote archive or as an option.
-  const archive = ['--force-local', `--file=${path}`];
+  const archive = ['--force-local', `--file=${isSealed ? '-' : path}`];
   const complaint = `${what} is damaged or incomplete`;
-  const entries = await textOf(start('tar', ['--list', '--quoting-style=literal', ...archive], complaint).output);
+  const startTar = (args: string[]) =>
+    isSealed ? startWithInput('tar', args, complaint, { what, source }) : start('tar', args, complaint);
+  const entries = await textOf(startTar(['--list', '--quoting-style=literal', ...archive]).output);
   const disks = entries.split('\n').filter((entry) => DISK_ENTRY.test(entry));
   const [disk] = disks;
   if (disk === undefined || disks.length > 1) {
@@ -62,20 +77,30 @@ export async function diskInArchive({ what, path, source }: Layer & { path: stri
       hint: 'unpack it with tar, and import each disk separately',
     });
   }
-  const program = start(
-    'tar',
-    ['--extract', '--to-stdout', '--occurrence=1', '--no-wildcards', ...archive, '--', disk],
-    complaint,
-  );
+  const program = startTar(['--extract', '--to-stdout', '--occurrence=1', '--no-wildcards', ...archive, '--', disk]);
   return { what: `${disk} in ${what}`, fileName: disk, path: null, source: sourceOf(program, source) };
 }
 
-/** Spools a stream into an unlinked temporary file. `limit` applies to a source of unknown size. */
-export async function spool(layer: Layer, signal: AbortSignal, limit?: UnpackLimit): Promise<Layer & { path: string }> {
+export interface SpoolOptions {
+  /** Applies to a source of unknown size. */
+  readonly temporaryFileLimit?: UnpackLimit;
+  /** Whether a temporary file must be sealed. It is called only if one is needed. */
+  readonly sealsCopies?: () => boolean | Promise<boolean>;
+}
+
+/** Spools a stream into an unlinked temporary file. */
+export async function spool(
+  layer: Layer,
+  signal: AbortSignal,
+  options: SpoolOptions,
+): Promise<Layer & { path: string }> {
   const { what, fileName, source } = layer;
+  const { temporaryFileLimit: limit, sealsCopies } = options;
+  const sealed = (await sealsCopies?.()) ? new SealedCopy() : null;
   const file = await unnamedFile();
   try {
-    const sink = handleSink(file, `a copy of ${what} in ${tmpdir()}`, { isTemporary: true });
+    const plainSink = handleSink(file, `a copy of ${what} in ${tmpdir()}`, { isTemporary: true });
+    const sink = sealed?.encrypting(plainSink) ?? plainSink;
     await copyImage({
       source,
       sink: limit !== undefined && source.sizeBytes === null ? limitedSink(sink, limit) : sink,
@@ -87,7 +112,13 @@ export async function spool(layer: Layer, signal: AbortSignal, limit?: UnpackLim
       await copy.close();
       await file.close();
     };
-    return { what, fileName, path: pathOf(file), source: { ...copy, close } };
+    return {
+      what,
+      fileName,
+      path: pathOf(file),
+      isSealed: sealed !== null,
+      source: { ...(sealed?.decrypting(copy) ?? copy), close },
+    };
   } catch (error) {
     await file.close();
     throw error;

@@ -17,6 +17,7 @@ import { type CopyProgress, copyImage, type ImageSink, type ImageSource } from '
 import { type ImageFormat, isWebPage, SIGNATURE_BYTES } from '../../images/formats.ts';
 import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
 import { detectFormat, unwrapImage } from '../../images/open.ts';
+import type { SpoolOptions } from '../../images/unpack.ts';
 import {
   DiskBlocks,
   type DiskLayout,
@@ -96,7 +97,7 @@ export class DiskLayouts {
     maxBytes: number | null,
     control: WorkControl,
   ): Promise<DiskMap | null> {
-    const { core, files } = this.options;
+    const { blockStore, core, files } = this.options;
     const { reading } = query;
     const what = pathOf(query);
     if (content.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
@@ -106,7 +107,8 @@ export class DiskLayouts {
       if (isUnwrapping) control.report({ done, total: content.size, unit: 'bytes', phase: 'reading' });
     });
     const limits = unpackLimits(what, content.size, maxBytes);
-    const disk = reading === 'raw' ? file : await unwrapObject(what, file, limits.temporaryFile, control.signal);
+    const spooling = { temporaryFileLimit: limits.temporaryFile, sealsCopies: () => blockStore.cipher !== undefined };
+    const disk = reading === 'raw' ? file : await unwrapObject(what, file, spooling, control.signal);
     isUnwrapping = false;
     try {
       const { upload } = object;
@@ -184,12 +186,12 @@ async function requireFormat({ query, object, content }: DiskVersion, format: Im
 async function unwrapObject(
   what: string,
   source: ImageSource,
-  temporaryFileLimit: UnpackLimit,
+  spooling: SpoolOptions,
   signal: AbortSignal,
 ): ReturnType<typeof unwrapImage> {
   const layer = { what, fileName: posix.basename(what), path: null, source };
   try {
-    return await unwrapImage(layer, { format: 'auto', allowBacking: null, temporaryFileLimit }, signal);
+    return await unwrapImage(layer, { format: 'auto', allowBacking: null, ...spooling }, signal);
   } catch (error) {
     if (!hasReason(error, 'backing-file')) throw error;
     const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` creates';

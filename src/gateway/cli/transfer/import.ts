@@ -41,7 +41,8 @@ export interface TransferContext {
 
 export async function importVolume(request: ImportRequest, context: TransferContext): Promise<VolumeView> {
   return interruptible('the import', async (signal) => {
-    const source = await openImage(request, context.clock, signal);
+    const sealsCopies = async () => (await context.client.request('identity', {}, { signal })).storeEncrypted === true;
+    const source = await openImage({ ...request, sealsCopies }, context.clock, signal);
     try {
       return await importFrom(source, request, context, signal);
     } finally {
