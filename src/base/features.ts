@@ -20,6 +20,12 @@ export const FEATURES = {
   runCallers: 8,
   /** A volume has one writer, unless `volume writers` allows many. */
   oneWriter: 8,
+  /** Schedules and standbys record `--allow-plain`, without which an encrypted cluster's runs refuse a plain target. */
+  plainTargetConsent: 8,
+  /** An encrypted cluster seals the Raft state, the keys of its nodes and targets, and `cluster backup` files. */
+  sealedFiles: 8,
+  /** The object index of an encrypted store salts its pages, so that its root's checksum discloses nothing. */
+  saltedIndexPages: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

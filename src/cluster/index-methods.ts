@@ -27,6 +27,7 @@ export interface StartIndex {
 /** All that the data process has received from the control process so far. Later changes follow as notices. */
 export interface IndexState extends LeaseNotice {
   readonly volumes: VolumeRecord[];
+  readonly level: number;
   readonly isDrained: boolean;
 }
 

@@ -50,7 +50,7 @@ function supervise() {
         };
         proposals.push({ command: command as Command, commit });
       }),
-    state: () => ({ volumes: [node.record], livenessEpoch, deadlineMs: node.deadlineMs }),
+    state: () => ({ volumes: [node.record], level: 8, livenessEpoch, deadlineMs: node.deadlineMs }),
     record: () => node.record,
     ensureOwner: async () => undefined,
     socketChanged: () => undefined,

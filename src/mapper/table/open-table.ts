@@ -28,6 +28,8 @@ export interface OpenTableOptions extends OpenLogOptions {
   readonly blockStore: Pick<BlockStore, 'cipher' | 'readPage'>;
   readonly cache: PageCache;
   readonly sizes?: TableSizes;
+  /** Whether the next checkpoint writes pages of version 2. */
+  readonly saltsPages?: () => boolean;
 }
 
 export class OpenTable extends OpenLog<KeysChange> implements Table {
@@ -44,7 +46,7 @@ export class OpenTable extends OpenLog<KeysChange> implements Table {
   private constructor(options: OpenTableOptions, found: RecoveredLog) {
     const { blockStore, cache, sizes = SIZES } = options;
     const codec = new RecordCodec(blockStore, options.volume);
-    const names = new TableContent(new KeyTree(blockStore, cache, found.header.root), codec, sizes);
+    const names = new TableContent(new KeyTree(blockStore, cache, found.header.root), codec, sizes, options.saltsPages);
     super(options, found, names);
     this.names = names;
     this.codec = codec;

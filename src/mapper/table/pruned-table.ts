@@ -50,6 +50,8 @@ export class PrunedTable {
   /** By sequence number. */
   private readonly replacements = new Map<number, CheckpointPage>();
   private tree: KeyTree;
+  /** A salted page proves that the cluster's level allows further ones. */
+  private isSalted = false;
 
   private constructor(journal: TableState['journal'], options: PruneOptions) {
     this.options = options;
@@ -86,6 +88,7 @@ export class PrunedTable {
       SIZES.pageBytes,
       generation,
       FIRST_PAGE_SEQUENCE + this.replacements.size,
+      this.isSalted,
     );
     for await (const { sequence, bytes } of checkpoint.pages) await log.writePage(generation, sequence, bytes);
     await log.sync();
@@ -137,7 +140,9 @@ export class PrunedTable {
   private async verify(ref: PageRef, from: ByteString): Promise<TablePage | string> {
     for (let isLast = false; ; isLast = true) {
       try {
-        return new TablePage(ref, await this.options.store.readPage(ref.generation, ref.sequence));
+        const page = new TablePage(ref, await this.options.store.readPage(ref.generation, ref.sequence));
+        this.isSalted ||= page.isSalted;
+        return page;
       } catch (error) {
         if (!(error instanceof ArchipelagoError) || (error.code !== 'not-found' && error.code !== 'corrupt'))
           throw error;

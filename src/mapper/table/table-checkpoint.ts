@@ -4,13 +4,14 @@
  * changes. Pages are therefore produced lazily, and a leaf that neither splits nor merges is patched in its stored
  * form.
  */
+import { hash, randomBytes } from 'node:crypto';
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { CheckpointPage } from '../core/checkpoint.ts';
 import type { LogCheckpoint, LogPage } from '../open-log-types.ts';
 import type { BloomFilter } from './core/bloom-filter.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { overlay } from './core/overlay.ts';
-import { encodeRef, type Row, TablePage } from './core/page.ts';
+import { encodeRef, type Row, SALT_BYTES, TablePage, withSalt } from './core/page.ts';
 import type { SortedMap } from './core/sorted-map.ts';
 import type { KeyTree } from './key-tree.ts';
 import { type Child, Packing, type PackingOptions, SMALL_PART } from './packing.ts';
@@ -33,6 +34,8 @@ export class TableCheckpoint implements LogCheckpoint {
   /** The new inner pages with a single child, by sequence number. The store may not have them yet. */
   private readonly singles = new Map<number, TablePage>();
   private readonly packing: PackingOptions;
+  /** The salts derive from it, because a repeated attempt must write the same bytes. */
+  private readonly secret: string | null;
 
   /** `changes` must not be modified afterwards. */
   constructor(
@@ -41,7 +44,9 @@ export class TableCheckpoint implements LogCheckpoint {
     pageBytes: number,
     generation: Generation,
     firstSequence: number,
+    saltsPages = false,
   ) {
+    this.secret = saltsPages ? randomBytes(32).toString('hex') : null;
     this.packing = { pageBytes, name: (bytes, keyCount) => this.name(bytes, keyCount) };
     this.tree = tree;
     this.changes = changes;
@@ -144,9 +149,11 @@ export class TableCheckpoint implements LogCheckpoint {
     return yield* pages.end();
   }
 
-  private name(bytes: Uint8Array, keyCount: number, filter: BloomFilter | null = null): NamedPage {
+  private name(unsalted: Uint8Array, keyCount: number, filter: BloomFilter | null = null): NamedPage {
     assert(this.sequence < this.nextSequence, 'a checkpoint has reserved enough sequence numbers');
     const name = { generation: this.generation, sequence: this.sequence++ };
+    const salt = this.secret && hash('sha256', `${this.secret} ${name.sequence}`, 'buffer').subarray(0, SALT_BYTES);
+    const bytes = salt ? withSalt(unsalted, salt) : unsalted;
     const ref = { ...name, checksum: crc32(bytes), blocks: keyCount };
     const page = new TablePage(ref, bytes, 'encoder');
     if (page.level === 0) this.tree.cacheFilter(ref, filter ?? page.filter());

@@ -31,13 +31,20 @@ export class TableContent implements LogContent<KeysChange> {
   tree: KeyTree;
   private readonly codec: RecordCodec;
   private readonly pageBytes: number;
+  private readonly saltsPages: () => boolean;
   /** Journal bytes since the last checkpoint started. */
   recentBytes = 0;
   private recent = new SortedMap<ByteString | null>();
   /** The changes in the checkpoint in progress. */
   private checkpointing: SortedMap<ByteString | null> | null = null;
 
-  constructor(tree: KeyTree, codec: RecordCodec, { checkpointAfterBytes, pageBytes }: TableSizes) {
+  constructor(
+    tree: KeyTree,
+    codec: RecordCodec,
+    { checkpointAfterBytes, pageBytes }: TableSizes,
+    saltsPages = () => false,
+  ) {
+    this.saltsPages = saltsPages;
     this.tree = tree;
     this.codec = codec;
     this.pageBytes = pageBytes;
@@ -64,7 +71,14 @@ export class TableContent implements LogContent<KeysChange> {
     this.checkpointing = this.recent;
     this.recent = new SortedMap();
     this.recentBytes = 0;
-    return new TableCheckpoint(this.tree, this.checkpointing, this.pageBytes, generation, firstSequence);
+    return new TableCheckpoint(
+      this.tree,
+      this.checkpointing,
+      this.pageBytes,
+      generation,
+      firstSequence,
+      this.saltsPages(),
+    );
   }
 
   written({ root, replaced }: TableCheckpoint): void {

@@ -133,6 +133,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     request,
     state: () => ({
       volumes: volumes.allRecords(),
+      level: options.level?.() ?? 0,
       livenessEpoch: livenessEpoch(),
       deadlineMs: lease.current.deadline,
     }),

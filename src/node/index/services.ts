@@ -111,6 +111,7 @@ class IndexServices {
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly scopes = new ScopeMembers();
   private livenessEpoch = 0 as LivenessEpoch;
+  private level = 0;
 
   constructor({ config, bootId, store, clock, log, request, turns }: IndexServicesOptions) {
     this.turns = turns;
@@ -126,6 +127,7 @@ class IndexServices {
     const context = {
       node: config.name,
       livenessEpoch: () => this.livenessEpoch,
+      level: () => this.level,
       limits: config.accountLimits,
       lease: () => this.lease.current,
       registry,
@@ -169,7 +171,8 @@ class IndexServices {
     this.lease.begin(livenessEpoch);
   }
 
-  replaceAll({ volumes }: Pick<RegistryTable, 'volumes'>): void {
+  replaceAll({ volumes, level }: Pick<RegistryTable, 'volumes' | 'level'>): void {
+    this.level = level;
     this.records.clear();
     this.scopes.clear();
     for (const record of volumes) this.scopes.put(record);
@@ -185,7 +188,7 @@ class IndexServices {
     } else if ('removed' in notice) {
       this.scopes.delete(this.records.get(notice.removed));
       this.records.delete(notice.removed);
-    }
+    } else if ('level' in notice) this.level = notice.level;
   }
 
   serve(call: ChargedCall): Promise<unknown> {

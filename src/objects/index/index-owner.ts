@@ -4,7 +4,15 @@
  * There is no handover, because the next owner reads the log.
  */
 
-import { ArchipelagoError, assert, type Epoch, type Generation, type Log, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Epoch,
+  type Generation,
+  type Log,
+  supports,
+  type VolumeId,
+} from '../../base/index.ts';
 import { OpenTable, type TableState } from '../../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
@@ -25,6 +33,7 @@ export type IndexContext = Pick<
   | 'clock'
   | 'log'
   | 'onGarbageEvent'
+  | 'level'
 > & {
   /** Returns the registry's records, with all changes from before the call. Without it, no hashmap is removed. */
   readonly records?: () => Promise<readonly VolumeRecord[]>;
@@ -271,6 +280,7 @@ export class IndexOwner {
       volume: id,
       epoch,
       initialRoot: null,
+      saltsPages: () => blockStore.cipher !== undefined && supports(context.level?.() ?? 0, 'saltedIndexPages'),
       naming,
       bootId,
       log: this.log,

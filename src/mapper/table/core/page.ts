@@ -19,7 +19,9 @@
  * `cell.ts` defines the cell of a leaf. The cell of an inner page is a reference: generation (8), sequence (8),
  * checksum (4), number of keys in the subtree (8).
  *
- * As with map pages, a page's checksum is stored in the reference to it.
+ * As with map pages, a page's checksum is stored in the reference to it. That of the root is in the log's header, which
+ * an encrypted store leaves plain. Version 2 therefore ends with 4 secret random bytes, which make the checksum
+ * independent of the rows.
  */
 import {
   ArchipelagoError,
@@ -35,6 +37,8 @@ import { type ByteString, toByteString, toBytes } from './byte-string.ts';
 import { type KeyChange, MAX_KEY_BYTES } from './change.ts';
 
 const PAGE_VERSION = 1;
+const SALTED_VERSION = 2;
+export const SALT_BYTES = 4;
 const MAGIC = 0x41725470;
 const HEADER_BYTES = 16;
 const END_BYTES = 4;
@@ -87,6 +91,13 @@ export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   return bytes;
 }
 
+/** Returns the version 2 of a page of version 1. */
+export function withSalt(page: Uint8Array, salt: Uint8Array): Uint8Array {
+  const bytes = Buffer.concat([page, salt]);
+  bytes.writeUInt16BE(SALTED_VERSION, 4);
+  return bytes;
+}
+
 /** A leaf that results from changes to another one. */
 export interface PatchedLeaf {
   readonly bytes: Uint8Array;
@@ -99,6 +110,8 @@ export interface PatchedLeaf {
 export class TablePage {
   readonly level: number;
   readonly count: number;
+  readonly isSalted: boolean;
+  /** Without the salt. */
   private readonly bytes: Buffer;
   private readonly prefix: ByteString;
   private readonly listAt: number;
@@ -114,11 +127,12 @@ export class TablePage {
     if (origin === 'store' && crc32(stored) !== ref.checksum) throw damaged(ref, 'fails its checksum');
     if (bytes.readUInt32BE(0) !== MAGIC) throw damaged(ref, 'is not a table page');
     const version = bytes.readUInt16BE(4);
-    if (version > PAGE_VERSION) {
-      const message = `${nameOf(ref)} has version ${version}; this program supports ${PAGE_VERSION}`;
+    if (version > SALTED_VERSION) {
+      const message = `${nameOf(ref)} has version ${version}; this program supports ${SALTED_VERSION}`;
       throw new ArchipelagoError('unsupported-version', message, { hint: 'update this node' });
     }
-    this.bytes = bytes;
+    this.isSalted = version === SALTED_VERSION;
+    this.bytes = this.isSalted ? bytes.subarray(0, -SALT_BYTES) : bytes;
     this.level = bytes.readUInt8(6);
     this.count = bytes.readUInt32BE(8);
     this.listAt = HEADER_BYTES + bytes.readUInt16BE(12);
@@ -126,8 +140,8 @@ export class TablePage {
     if (
       version === 0 ||
       this.count === 0 ||
-      this.rowsAt > bytes.byteLength ||
-      this.rowsAt + this.endOf(this.count - 1) !== bytes.byteLength
+      this.rowsAt > this.bytes.byteLength ||
+      this.rowsAt + this.endOf(this.count - 1) !== this.bytes.byteLength
     )
       throw damaged(ref, `has ${this.count} rows that do not fill it`);
     this.prefix = bytes.toString('latin1', HEADER_BYTES, this.listAt);
@@ -227,6 +241,7 @@ export class TablePage {
     const rowsAt = this.listAt + count * END_BYTES;
     const bytes = Buffer.allocUnsafe(rowsAt + contentBytes);
     old.copy(bytes, 0, 0, this.listAt);
+    bytes.writeUInt16BE(PAGE_VERSION, 4);
     bytes.writeUInt32BE(count, 8);
     let [row, listAt, at] = [0, this.listAt, rowsAt];
     for (const { first, end, text } of [...edits, { first: this.count, end: this.count, text: null }]) {
