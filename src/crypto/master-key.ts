@@ -64,6 +64,11 @@ export class MasterKey {
     return createHmac('sha256', this.derive('slots')).update(wrapped).digest();
   }
 
+  /** Returns the key of the files that a node seals. It opens nothing in the store, so a job process may receive it. */
+  deriveNodeKey(): MasterKey {
+    return new MasterKey(this.derive('node files'));
+  }
+
   /** Returns the XTS key of the block objects of one generation in a store. */
   blockKey(generation: number): Uint8Array {
     return new Uint8Array(hkdfSync('sha256', this.#secret, '', `blocks ${generation}`, XTS_KEY_BYTES));

@@ -13,8 +13,15 @@ export interface LevelFiles {
   readonly hadMark: boolean;
   /** Opens the watermark, creating it if `create`; `found` is the newest valid mark or null. */
   openMark(create: boolean): { readonly watermark: Marks; readonly found: Mark | null };
+  /** Merges all files of the database. */
+  compact?(): Promise<void>;
   /** Makes the directory entries of new files durable. */
   syncDirectories(): void;
+}
+
+/** The types of `level` also cover browsers, and so omit this method. */
+interface Compactable {
+  compactRange(start: string, end: string): Promise<void>;
 }
 
 export async function openLevelFiles(
@@ -36,6 +43,7 @@ export async function openLevelFiles(
     database,
     hadMark,
     openMark: (create) => Watermark.open(markPath, create),
+    compact: () => (database as unknown as Compactable).compactRange('\0', '\x7f'),
     syncDirectories: () => {
       for (const each of [directory, dirname(directory)]) syncDirectoryBlocking(each);
     },

@@ -28,6 +28,7 @@ import {
   STATE_PREFIX,
   statePrefix,
 } from './recovery.ts';
+import { type LogCipher, SealedDatabase } from './sealed-database.ts';
 import type { RaftStorage, Staging, StateDigest, StateEntry, StateView, StorageBatch } from './storage.ts';
 import { type Marks, markOf } from './watermark.ts';
 
@@ -45,6 +46,8 @@ export interface LevelStorageOptions {
   /** The voters of a new group. Used only if the directory is empty. Empty for a member that will be added later. */
   readonly bootstrap: readonly string[];
   readonly log: Log;
+  /** Returns the key of a sealed log. It is called only for one, and `seal` needs it too. */
+  readonly unlock?: (() => Promise<LogCipher>) | undefined;
   /** Replaces the default files, LevelDB and the watermark in `directory`. For simulators. */
   readonly openFiles?: () => Promise<LevelFiles>;
 }
@@ -54,6 +57,7 @@ export class LevelStorage implements RaftStorage {
   private readonly directory: string;
   private readonly pin: PinnedDirectory | undefined;
   private readonly database: Database;
+  private readonly compact: LevelFiles['compact'];
   private readonly watermark: Marks;
   private meta: Meta;
   /** The stored records of the log, in order. */
@@ -67,7 +71,10 @@ export class LevelStorage implements RaftStorage {
     const { directory } = options;
     const files = await (options.openFiles?.() ?? openLevelFiles(directory, options.pin));
     try {
-      return await LevelStorage.recover(options, files);
+      const database = options.unlock
+        ? await SealedDatabase.open(files.database, directory, options.unlock)
+        : files.database;
+      return await LevelStorage.recover(options, { ...files, database });
     } catch (error) {
       await files.database.close();
       if (isOutOfSpace(error)) throw fullDisk(directory, error);
@@ -94,7 +101,7 @@ export class LevelStorage implements RaftStorage {
       if (hadMark && found === null && meta.batch > 1) throw corrupt('the watermark file is damaged', directory);
       if (found !== null) checkAgainstMark(meta, found, directory);
       const { entries, runs } = await readEntries(database, meta, directory);
-      const storage = new LevelStorage(options, database, watermark, meta, runs, entries);
+      const storage = new LevelStorage(options, files, watermark, meta, runs, entries);
       await storage.start(files);
       return storage;
     } catch (error) {
@@ -105,7 +112,7 @@ export class LevelStorage implements RaftStorage {
 
   private constructor(
     { directory, pin }: LevelStorageOptions,
-    database: Database,
+    { database, compact }: LevelFiles,
     watermark: Marks,
     meta: Meta,
     runs: Run[],
@@ -114,6 +121,7 @@ export class LevelStorage implements RaftStorage {
     this.directory = directory;
     this.pin = pin;
     this.database = database;
+    this.compact = compact;
     this.watermark = watermark;
     this.meta = meta;
     this.runs = runs;
@@ -234,6 +242,13 @@ export class LevelStorage implements RaftStorage {
     this.runs = [];
     await this.commit(operations, meta);
     await this.clearOtherGenerations();
+  }
+
+  /** Encrypts all records, now and later, while the storage stays in use. It cannot be undone. */
+  async seal(cipher: LogCipher): Promise<void> {
+    const { database, compact } = this;
+    assert(database instanceof SealedDatabase && compact !== undefined, 'a log to seal was opened with `unlock`');
+    await database.seal(cipher, compact);
   }
 
   async settle(): Promise<void> {
