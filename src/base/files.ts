@@ -5,6 +5,7 @@ import {
   fsyncSync,
   mkdirSync,
   openSync,
+  realpathSync,
   renameSync,
   rmSync,
   statSync,
@@ -72,4 +73,18 @@ export function writeAtomically(
     throw error;
   }
   syncDirectoryBlocking(directory);
+}
+
+/**
+ * Returns true if an existing file lies below a directory, after symbolic links. It compares inodes, because a bind
+ * mount gives a directory a second path.
+ */
+export function isInsideDirectory(file: string, directory: string): boolean {
+  if (!pathExists(file) || !pathExists(directory) || !statSync(file).isFile()) return false;
+  const { dev, ino } = statSync(directory, { bigint: true });
+  for (let path = realpathSync(file); path !== dirname(path); path = dirname(path)) {
+    const parent = statSync(dirname(path), { bigint: true });
+    if (parent.dev === dev && parent.ino === ino) return true;
+  }
+  return false;
 }

@@ -28,7 +28,7 @@ export {
 } from './errors.ts';
 export { FairTurns } from './fair-turns.ts';
 export { FEATURES, type Feature, levelTooLow, requireFeature, supports } from './features.ts';
-export { pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
+export { isInsideDirectory, pathExists, syncDirectory, syncDirectoryBlocking, writeAtomically } from './files.ts';
 export { freeBuffer } from './free-buffer.ts';
 export { countGarbage, discardChunk, markCopied } from './garbage.ts';
 export {

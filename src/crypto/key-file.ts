@@ -43,6 +43,14 @@ export function isWeakKey(key: Buffer): boolean {
   return new Set(pairs).size < MIN_KEY_CHARACTERS;
 }
 
+/** Applies to new keys only. An existing slot keeps opening with whatever key it has. */
+export function refuseWeakKey(key: Buffer): void {
+  if (!isWeakKey(key)) return;
+  throw new ArchipelagoError('invalid-argument', 'the new key is short or repetitive, so it can be guessed', {
+    hint: 'use the output of `openssl rand -base64 32`',
+  });
+}
+
 export function weakKeyWarnings(key: Buffer): string[] {
   if (!isWeakKey(key)) return [];
   return [

@@ -5,6 +5,7 @@
  */
 import { hash } from 'node:crypto';
 import { ArchipelagoError } from '../base/index.ts';
+import { refuseWeakKey } from './key-file.ts';
 import { MasterKey } from './master-key.ts';
 
 export const SLOT_DIRECTORIES = ['keys', 'spare-keys'];
@@ -94,6 +95,7 @@ export async function addSlot(files: SlotFiles, master: MasterKey, key: Buffer):
     throw new ArchipelagoError('invalid-argument', "a node's copy of a master key cannot be used as a user's key", {
       hint: 'use a file with a passphrase or random bytes',
     });
+  refuseWeakKey(key);
   const wrapped = await master.wrap(key);
   const name = `${master.id}.${checksumOf(wrapped)}`;
   await writeCopies(files, copiesOf(name), wrapped);

@@ -10,6 +10,7 @@ import { TARGET_FILE } from '../../src/backup/target/target-file.ts';
 import type { Transport } from '../../src/backup/target/transport.ts';
 import { verifyBackups } from '../../src/backup/verify/verify.ts';
 import { EMPTY } from '../../src/base/index.ts';
+import { strongKey } from '../support/strong-key.ts';
 import { backUp, contextOf, imageOf, restoresAs } from './support.ts';
 
 // These tests derive thousands of keys. `encrypted-sample.test.ts` uses the real cost.
@@ -22,8 +23,9 @@ vi.mock('node:crypto', async (original) => {
 
 const IMAGE = Buffer.concat([imageOf(1), randomBytes(64 << 10)]);
 
-const unlock = (transport: Transport, key?: string) =>
-  openTarget(transport, { key: key ? Buffer.from(key) : undefined });
+/** An exported master key stands for itself. */
+const keyOf = (name: string) => Buffer.from(name.startsWith('archipelago-') ? name : strongKey(name));
+const unlock = (transport: Transport, key?: string) => openTarget(transport, { key: key ? keyOf(key) : undefined });
 const open = (memory: MemoryFiles, key?: string) => unlock(memory.connect(), key);
 const init = async (memory: MemoryFiles, key?: string) => initTarget(contextOf(await open(memory, key)));
 const keysOf = ({ files }: MemoryFiles, pattern: RegExp) => [...files.keys()].filter((key) => pattern.test(key));
@@ -116,7 +118,7 @@ describe('initialization', () => {
     for (const key of keysOf(memory, /keys|json$/)) files.delete(key);
     const ofNode = target.identity.master!.export().toString();
     for (const key of [undefined, 'old', ofNode]) await expect(init(memory, key)).rejects.toThrow('key slots');
-    await (await open(memory, ofNode)).identity.changeKey(Buffer.from('new'));
+    await (await open(memory, ofNode)).identity.changeKey(keyOf('new'));
     expect(await restoresAs(await open(memory, 'new'), id, IMAGE)).toBe(true);
   });
 
@@ -170,7 +172,7 @@ describe('initialization', () => {
 
 describe('a key change', () => {
   const change = (from: string, to: string) => async (transport: Transport) =>
-    (await unlock(transport, from)).identity.changeKey(Buffer.from(to));
+    (await unlock(transport, from)).identity.changeKey(keyOf(to));
 
   it('rewrites no data, keeps the key of the nodes, and survives a power failure at any point', async () => {
     const { memory, files, target, id } = await start();
@@ -198,7 +200,7 @@ describe('a key change', () => {
       const { identity } = await open(memory, 'old');
       const first = new SteppedProcess(memory, change('old', 'a'));
       await first.advance(5 + requests);
-      await identity.changeKey(Buffer.from('b'));
+      await identity.changeKey(keyOf('b'));
       await first.advance();
       expect(await workingKeys(memory, ['old', 'a', 'b'])).toEqual(['a', 'b']);
     }
@@ -226,7 +228,7 @@ describe('a node, which has only the master key', () => {
     replaceSlot(Buffer.alloc(112));
     expect(await initTarget(contextOf(await openAtNode()))).toMatchObject({ repaired: [], warnings: replaced });
     expect(await verifyBackups([], contextOf(await openAtNode()))).toMatchObject({ ok: false, warnings: replaced });
-    await (await openAtNode()).identity.changeKey(Buffer.from('new'));
+    await (await openAtNode()).identity.changeKey(keyOf('new'));
     expect([(await openAtNode()).identity.defects, await workingKeys(memory, ['new'])]).toEqual([[], ['new']]);
   });
 
@@ -242,7 +244,7 @@ describe('a node, which has only the master key', () => {
   it('accepts the slot of a key change by 0.5.0 once the key has opened it', async () => {
     const { memory, master, openAtNode, replaceSlot } = await startWithNode();
     const { acceptedSlots } = (await openAtNode()).identity;
-    replaceSlot(await master.wrap(Buffer.from('new')));
+    replaceSlot(await master.wrap(keyOf('new')));
     expect((await open(memory, 'new')).identity.defects).toEqual([]);
     await backUp(await open(memory, 'new'), IMAGE);
     expect((await openAtNode(acceptedSlots)).identity.defects).toEqual([]);
@@ -251,7 +253,7 @@ describe('a node, which has only the master key', () => {
   it('takes no step of a key change for a replacement', async () => {
     const { memory, openAtNode } = await startWithNode();
     const process = new SteppedProcess(memory, async (each) =>
-      (await unlock(each, 'old')).identity.changeKey(Buffer.from('new')),
+      (await unlock(each, 'old')).identity.changeKey(keyOf('new')),
     );
     while (!process.isDone) {
       await process.advance(1);
@@ -260,11 +262,37 @@ describe('a node, which has only the master key', () => {
   });
 });
 
-it.each([
-  ...['a', 'null', '[object Object]', 'Password123!', 'ab'.repeat(40), 'abcdefghijklmnopqrstuvwxyz'].map(
-    (key) => [key, 1] as const,
-  ),
-  ...[hash('md5', ''), hash('sha256', '', 'base64'), 'plum vivid anchor torch mango'].map((key) => [key, 0] as const),
-])('gives the key "%s" %i warnings', async (key, count) => {
-  expect((await init(new MemoryFiles(), key)).warnings).toHaveLength(count);
+describe('a new key', () => {
+  const openWith = (memory: MemoryFiles, key: string) => openTarget(memory.connect(), { key: Buffer.from(key) });
+
+  it.each(['a', 'null', '[object Object]', 'Password123!', 'ab'.repeat(40), 'abcdefghijklmnopqrstuvwxyz'])(
+    'is refused without a change if it is "%s"',
+    async (key) => {
+      const empty = new MemoryFiles();
+      await expect(initTarget(contextOf(await openWith(empty, key)))).rejects.toThrow('short or repetitive');
+      expect(empty.files.size).toBe(0);
+      const { files, target } = await start();
+      const before = new Map(files);
+      await expect(target.identity.changeKey(Buffer.from(key))).rejects.toThrow('short or repetitive');
+      expect(files).toEqual(before);
+    },
+  );
+
+  it.each([hash('md5', ''), hash('sha256', '', 'base64'), 'plum vivid anchor torch mango'])(
+    'may be "%s"',
+    async (key) => {
+      expect((await initTarget(contextOf(await openWith(new MemoryFiles(), key)))).warnings).toEqual([]);
+    },
+  );
+
+  it('can replace the weak one of an older target, which still opens with a warning', async () => {
+    const { memory, files, target, id } = await start();
+    const slot = await target.identity.master!.wrap(Buffer.from('weak'));
+    for (const directory of ['keys', 'spare-keys'])
+      files.set(`${directory}/${target.identity.id}.${hash('sha256', slot).slice(0, 16)}`, slot);
+    const older = await openWith(memory, 'weak');
+    expect((await initTarget(contextOf(older))).warnings).toEqual([expect.stringContaining('short or repetitive')]);
+    await older.identity.changeKey(keyOf('new'));
+    expect(await restoresAs(await open(memory, 'new'), id, IMAGE)).toBe(true);
+  });
 });

@@ -10,13 +10,14 @@ import { openFileStore } from '../../src/blocker/index.ts';
 import { STORE_KEY_TIMEOUT_MS } from '../../src/cluster/store-key-methods.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { storeKeyMethods } from '../../src/services/store-keys/data-methods.ts';
+import { strongKey } from '../support/strong-key.ts';
 
 async function startNode() {
   const home = mkdtempSync(join(tmpdir(), 'store-keys-'));
   onTestFinished(() => rmSync(home, { recursive: true }));
   const [directory, keyFile, clock] = [join(home, 'store'), join(home, 'key'), new ManualClock()];
-  writeFileSync(keyFile, 'own');
-  const key = { file: keyFile, bytes: Buffer.from('own') };
+  writeFileSync(keyFile, strongKey('own'));
+  const key = { file: keyFile, bytes: Buffer.from(strongKey('own')) };
   const store = await openFileStore({ directory, clusterId: 'cluster', clock: systemClock, key });
   onTestFinished(() => store.close());
   const config = { name: 'n1', store: { kind: 'file', directory, keyFile, sharedDirectory: false } } as const;
@@ -39,7 +40,7 @@ it('exceeds the limit on slots only if its key file opens none', async () => {
   const { directory, keyFile, store, methods } = await startNode();
   for (let slot = 1; slot < 8; slot++)
     writeFileSync(`${directory}/keys/${store.keys!.master.id}.${'0'.repeat(15)}${slot}`, '');
-  const add = () => methods.addKeySlot({ key: Buffer.from('new').toString('base64') });
+  const add = () => methods.addKeySlot({ key: Buffer.from(strongKey('new')).toString('base64') });
   await expect(add()).rejects.toThrow('the limit is 8');
   rmSync(keyFile);
   expect(await add()).toMatchObject({ created: true });

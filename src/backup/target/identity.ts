@@ -1,6 +1,6 @@
 /** The id and the master key of an open target. Once the id is known, no change of the location can alter either. */
 import { ArchipelagoError, SerialQueue } from '../../base/index.ts';
-import { weakKeyWarnings } from '../../crypto/key-file.ts';
+import { refuseWeakKey, weakKeyWarnings } from '../../crypto/key-file.ts';
 import {
   addSlot,
   isAuthentic,
@@ -23,6 +23,7 @@ import {
   requiresEncryption,
   type TargetKeys,
 } from './inspect.ts';
+import { refuseKeyInTarget } from './key-place.ts';
 import { createTargetFile, readTargetFile, TARGET_FILE, writeTargetFile } from './target-file.ts';
 import type { Transport } from './transport.ts';
 
@@ -103,6 +104,7 @@ export class TargetIdentity {
   initialize(): Promise<string> {
     return this.updates.run(async () => {
       await this.refreshIfPresent();
+      if (this.id === null && this.state.master === null) this.checkNewKey();
       // A prune could not create its directories in a full file system.
       await this.transport.prepare(DIRECTORIES);
       if (this.id === null) await this.create();
@@ -131,6 +133,13 @@ export class TargetIdentity {
     const { key } = this.#keys;
     if (key === undefined) throw missingKey(this.transport);
     return replaceSlots(this.transport, this.master!, key, newKey);
+  }
+
+  /** A refused key must leave nothing in the location. */
+  private checkNewKey(): void {
+    const { key, keyFile } = this.#keys;
+    if (key !== undefined) refuseWeakKey(key);
+    if (keyFile !== undefined) refuseKeyInTarget(keyFile, this.transport.name);
   }
 
   private async isUnchanged(): Promise<boolean> {

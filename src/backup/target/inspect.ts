@@ -14,6 +14,8 @@ const SAMPLE_FILES = 4;
 export interface TargetKeys {
   /** The key that the user has given. The target must then be encrypted, and a new one is created with it. */
   readonly key?: Buffer | undefined;
+  /** The file from which `key` was read, if it is on this host. */
+  readonly keyFile?: string | undefined;
   /** Returns the keys to try if there is no `key`. */
   readonly keyring?: (() => Promise<Buffer[]>) | undefined;
   readonly mustBeEncrypted?: boolean | undefined;

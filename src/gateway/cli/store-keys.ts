@@ -1,8 +1,11 @@
 /** `archipelago store-key …`: the keys of an encrypted store. */
 
+import { existsSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
 import { type Command, Option } from 'commander';
+import type { AdminRequest } from '../../api/client/client.ts';
 import type { StoreKeysView } from '../../api/store-keys.ts';
-import { readSmallInput } from '../../base/index.ts';
+import { ArchipelagoError, isInsideDirectory, readSmallInput } from '../../base/index.ts';
 import { loadKeyFile, MAX_KEY_FILE_BYTES, parseKey } from '../../crypto/key-file.ts';
 import { table, warn } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
@@ -40,6 +43,7 @@ export function addStoreKeyCommands(program: Command, session: CliSession): void
     examples: ['store-key add --key-file new.key'],
     async run({ options, api }) {
       const content = await readKey(options.keyFile);
+      await refuseKeyInStore(options.keyFile, api);
       const slot = await api('addStoreKey', { body: { key: content.toString('base64') } });
       warn(slot.warnings);
       const text = slot.created
@@ -59,6 +63,15 @@ export function addStoreKeyCommands(program: Command, session: CliSession): void
       const removed = await api('removeStoreKey', { id: args[0]! });
       return { json: removed, text: `Removed the key slot ${removed.id}.` };
     },
+  });
+}
+
+/** The node gets only the content of the file. The status needs no quorum. */
+async function refuseKeyInStore(file: string, api: AdminRequest): Promise<void> {
+  const { location } = (await api('clusterStatus')).store;
+  if (file === '-' || !isAbsolute(location) || !existsSync(location) || !isInsideDirectory(file, location)) return;
+  throw new ArchipelagoError('invalid-argument', `the key file ${file} is inside the store that it protects`, {
+    hint: 'keep it on a local disk of each host, and replace a key that has been in the store',
   });
 }
 

@@ -62,7 +62,11 @@ export async function initCommand(
   try {
     const existing = existingNode(paths, planned);
     const { store } = planned;
-    const notes = await checkNewKey(keyFileOf(store), store.kind === 'file' ? store.directory : undefined);
+    const notes = await checkNewKey(
+      keyFileOf(store),
+      store.kind === 'file' ? store.directory : undefined,
+      existing === null,
+    );
     const user = chooseUser(existing ?? planned, options.user);
     await checkHost(existing ?? planned, user);
     if (existing === null) await createNode(paths, planned, toml, user, environment);

@@ -1,10 +1,10 @@
 /** The key file of a new node: its key in node.toml, its checks, and what the operator must know about it. */
 import { join, resolve } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
-import { isWeakKey } from '../../crypto/key-file.ts';
+import { refuseWeakKey } from '../../crypto/key-file.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { resolvedPath } from '../../daemon/layout.ts';
-import { keyFileOf, readNodeKeyFile, WEAK_KEY_WARNING } from '../../daemon/store-key.ts';
+import { keyFileOf, readNodeKeyFile } from '../../daemon/store-key.ts';
 
 /** Returns the key of `[store]` for the option. */
 export function keyFileKeys(keyFile: string | undefined, storeKind: string): { keyFile?: string } {
@@ -29,15 +29,19 @@ export function refuseKeyInStore(keyFile: string | undefined, storeDirectory: st
 }
 
 /** Checks the key file of a new cluster, and returns the notes for the operator. */
-export async function checkNewKey(keyFile: string | undefined, storeDirectory: string | undefined): Promise<string[]> {
+export async function checkNewKey(
+  keyFile: string | undefined,
+  storeDirectory: string | undefined,
+  isNew = true,
+): Promise<string[]> {
   if (keyFile === undefined) return [];
   refuseKeyInStore(keyFile, storeDirectory);
   const key = await readNodeKeyFile(keyFile);
+  if (isNew) refuseWeakKey(key);
   return [
     `The store is encrypted with the key in ${keyFile}. Keep a copy on another machine: if the key is lost, all ` +
       'data is lost.',
     'Backup targets are not encrypted with this key. Create each with `archipelago backup init --key-file`.',
-    ...(isWeakKey(key) ? [`Warning: ${WEAK_KEY_WARNING}.`] : []),
   ];
 }
 

@@ -45,7 +45,10 @@ it('repeats the upload of a chunk under a new name, because the failed attempt m
 it('encrypts a repeated upload for its new name', async () => {
   const files = new MemoryFiles().connect();
   const write: Transport['write'] = (key, content, substitute) => files.write(...(substitute?.() ?? [key, content]));
-  const target = await openTarget({ ...forwardTo(files), write }, { key: Buffer.from('passphrase') });
+  const target = await openTarget(
+    { ...forwardTo(files), write },
+    { key: Buffer.from('plum vivid anchor torch mango') },
+  );
   await target.identity.initialize();
   const data = Buffer.of(1);
   const { name } = await writeChunk(target, await target.hash(data), '0'.repeat(16), data);

@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { NodeStore, UserKey } from '../../../src/blocker/index.ts';
 import { generationOf, pattern, readOf } from '../../contract/store-support.ts';
+import { strongKey } from '../../support/strong-key.ts';
 
 export interface KeyedPlace {
   open(key?: UserKey): Promise<NodeStore>;
@@ -11,7 +12,7 @@ export interface KeyedPlace {
   damage(key: string, content: string | null): Promise<void>;
 }
 
-export const userKey = (text: string): UserKey => ({ file: `${text}.key`, bytes: Buffer.from(text) });
+export const userKey = (text: string): UserKey => ({ file: `${text}.key`, bytes: Buffer.from(strongKey(text)) });
 const [FIRST, SECOND] = [userKey('first'), userKey('second')];
 const BLOCK = pattern(4096, 7);
 
@@ -44,6 +45,13 @@ export function keySuite(newPlace: () => Promise<KeyedPlace>): void {
     await expect(place.open()).rejects.toMatchObject(refusal('conflict', 'is encrypted, but this node has no key'));
     await expect(place.open(SECOND)).rejects.toMatchObject(refusal('conflict', 'the key in second.key is wrong'));
     expect(await place.dump()).toEqual(before);
+  });
+
+  it('refuses a weak key for a new store and for a new slot', async () => {
+    const weak = { file: 'weak.key', bytes: Buffer.from('null') };
+    const refused = refusal('invalid-argument', 'short or repetitive');
+    await expect((await newPlace()).open(weak)).rejects.toMatchObject(refused);
+    await expect((await created()).keys.add(weak.bytes)).rejects.toMatchObject(refused);
   });
 
   it('refuses a key for a plain store without a change', async () => {

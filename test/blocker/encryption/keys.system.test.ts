@@ -28,8 +28,8 @@ describe('an encrypted directory', () => {
 
   longOnly(it)('has at most eight slots', async () => {
     const store = await newPlace().open(key);
-    for (let count = 2; count <= 8; count++) await store.keys!.add(Buffer.from(`key ${count}`));
-    await expect(store.keys!.add(Buffer.from('key 9'))).rejects.toThrow('8 key slots, and the limit is 8');
+    for (let count = 2; count <= 8; count++) await store.keys!.add(userKey(`key ${count}`).bytes);
+    await expect(store.keys!.add(userKey('key 9').bytes)).rejects.toThrow('8 key slots, and the limit is 8');
     expect(await store.keys!.add(key.bytes)).toMatchObject({ created: false });
     await store.close();
   });

@@ -15,11 +15,11 @@ const PASSPHRASE = 'the first passphrase of this test';
 const failure = (code: string, text: string) => ({ error: { code, message: expect.stringContaining(text) } });
 
 async function start(nodes: number) {
-  const cluster = await startCluster({ nodes });
+  const cluster = await startCluster({ nodes, isEncrypted: false });
   const directory = temporaryDirectory();
   const [target, keyFile, newKeyFile] = [join(directory, 'target'), join(directory, 'old'), join(directory, 'new')];
   writeFileSync(keyFile, PASSPHRASE);
-  writeFileSync(newKeyFile, 'another\r\n');
+  writeFileSync(newKeyFile, 'plum vivid anchor torch mango\r\n');
   const env = { ARCHIPELAGO_SOCKET: cluster.node('n1').adminSocket };
   const run = async (...args: string[]) => (await cli([...args, '--json'], { env })).json;
   const { fill, hash } = backupsAt(cluster.admin('n1'));

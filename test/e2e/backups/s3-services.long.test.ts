@@ -39,7 +39,11 @@ function testService(start: (directory: string, atEnd: AtEnd) => Promise<S3Servi
 
   it('fulfills the contract of a target', async () => {
     await withTarget('s3://contract/plain', OPTIONS, expectTargetContract);
-    await withTarget('s3://contract/with a+key', { ...OPTIONS, key: Buffer.from('passphrase') }, expectTargetContract);
+    await withTarget(
+      's3://contract/with a+key',
+      { ...OPTIONS, key: Buffer.from('plum vivid anchor torch mango') },
+      expectTargetContract,
+    );
     expect(await withTarget('s3://contract/plain', OPTIONS, noncurrentVersionWarnings)).toEqual([]);
   });
 
