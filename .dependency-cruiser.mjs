@@ -10,7 +10,7 @@ const COMPONENTS = {
   terminal: ['base'],
   crypto: ['base'],
   raft: ['base'],
-  net: ['base'],
+  net: ['base', 'crypto'],
   rpc: ['base', 'net'],
   blocker: ['base', 'crypto'],
   registry: below('registry'),

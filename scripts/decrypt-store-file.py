@@ -2,10 +2,12 @@
 """Writes the plaintext of a block object, a page or a registry backup part of an encrypted store to standard output.
 
     decrypt-store-file.py KEY_FILE STORE_DIRECTORY blocks/0000000000000002/00000000
+    decrypt-store-file.py KEY_FILE CLUSTER_BACKUP_FILE
 
 It implements "Encrypted store" of docs/reference/formats.md, and shares no code with Archipelago.
 """
 
+import base64
 import hashlib
 import hmac
 import json
@@ -55,8 +57,12 @@ def find_master(store: Path, key: bytes) -> bytes:
     if superblock["version"] != 3:
         sys.exit(f"{store} is not an encrypted store of version 3")
     key_id = superblock["keyId"]
-    for path in [*store.glob(f"keys/{key_id}.*"), *store.glob(f"spare-keys/{key_id}.*")]:
-        slot = path.read_bytes()
+    paths = [*store.glob(f"keys/{key_id}.*"), *store.glob(f"spare-keys/{key_id}.*")]
+    return unwrap([path.read_bytes() for path in paths], key_id, key, store)
+
+
+def unwrap(slots: list[bytes], key_id: str, key: bytes, source: Path) -> bytes:
+    for slot in slots:
         wrapping_key = hashlib.scrypt(key, salt=slot[:32], n=32768, r=8, p=3, maxmem=64 << 20, dklen=32)
         try:
             master = unseal(wrapping_key, "master", slot[32:])
@@ -64,7 +70,7 @@ def find_master(store: Path, key: bytes) -> bytes:
             continue
         if mac(master, b"id").hex()[:16] == key_id:
             return master
-    sys.exit(f"the key opens no key slot of {store}")
+    sys.exit(f"the key opens no key slot of {source}")
 
 
 def decrypt_block(master: bytes, generation: int, index: int, stored: bytes) -> bytes:
@@ -94,7 +100,23 @@ def decrypt(key_file: Path, store: Path, path: str) -> bytes:
         sys.exit(f"{path} fails its authentication")
 
 
+def decrypt_cluster_backup(key_file: Path, file: Path) -> bytes:
+    line, _, sealed = file.read_bytes().partition(b"\n")
+    if not line.startswith(b'{"format":"archipelago-sealed-registry","version":1,'):
+        sys.exit(f"{file} is not a sealed cluster backup of version 1")
+    header = json.loads(line)
+    slots = [base64.b64decode(slot) for slot in header["slots"]]
+    master = unwrap(slots, header["keyId"], parse_key(key_file.read_bytes()), file)
+    try:
+        return unseal(mac(master, b"files"), f"cluster backup {header['clusterId']}", sealed)
+    except InvalidTag:
+        sys.exit(f"{file} fails its authentication")
+
+
 if __name__ == "__main__":
-    if len(sys.argv) != 4:
+    if len(sys.argv) == 3:
+        sys.stdout.buffer.write(decrypt_cluster_backup(Path(sys.argv[1]), Path(sys.argv[2])))
+    elif len(sys.argv) == 4:
+        sys.stdout.buffer.write(decrypt(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]))
+    else:
         sys.exit(__doc__)
-    sys.stdout.buffer.write(decrypt(Path(sys.argv[1]), Path(sys.argv[2]), sys.argv[3]))

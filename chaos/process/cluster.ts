@@ -145,6 +145,11 @@ export class Cluster {
     this.keyFile = join(home, 'store.key');
   }
 
+  /** The field with which a request accepts a plain backup target, if this cluster needs it. */
+  get plainTarget(): { allowPlain?: true } {
+    return this.isEncrypted ? { allowPlain: true } : {};
+  }
+
   // ---- nodes ----
 
   /** The nodes in `cluster.json`. The pids are those of the last `up`, because `start` does not update the file. */

@@ -234,6 +234,10 @@ export const clusterOperations = {
           'those with several attached clients that have written; empty from level 8',
         ),
         uncountedNodes: z.array(z.string()).describe('nodes with clients that run 0.7.0, or did not respond'),
+        plainSchedules: z
+          .array(z.string())
+          .optional()
+          .describe('only if an encrypted cluster has schedules with plain targets, which need `allowPlain`'),
       }),
   },
   finishUpgrade: {
@@ -248,6 +252,10 @@ export const clusterOperations = {
             .max(1000)
             .default([])
             .describe('further volumes that must allow many writers; since 0.8.0'),
+          allowPlain: z
+            .boolean()
+            .optional()
+            .describe('the schedules of an encrypted cluster keep their plain targets; since 0.8.0'),
         })
         .default({ manyWriters: [] }),
     response: (z) =>

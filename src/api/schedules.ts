@@ -1,5 +1,5 @@
 /** Operations on schedules, which take snapshots or backups of all volumes, or of those with given labels. */
-import { backupTarget, bandwidthFields } from './backups/backups.ts';
+import { allowPlainTarget, backupTarget, bandwidthFields } from './backups/backups.ts';
 import { chunkSize, errorBody, labelMap, labelValue, queryFlag, timestamp, volumeName } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
@@ -66,7 +66,10 @@ const scheduleUpdate = (z: Zod) =>
     cron: cron(z).optional(),
     target: backupTarget(z).nullish(),
     key: targetKey(z),
-    allowPlain: z.boolean().optional().describe('`target` may be plain, although the previous one is encrypted'),
+    allowPlain: z
+      .boolean()
+      .optional()
+      .describe('the target may be plain, although the store or the previous target is encrypted'),
     ...settings(z),
   });
 
@@ -190,6 +193,7 @@ export const scheduleOperations = {
         cron: cron(z),
         target: backupTarget(z).nullable().default(null),
         key: targetKey(z),
+        allowPlain: allowPlainTarget(z),
         ...settings(z),
         paused: z.boolean().optional(),
       }),

@@ -1,7 +1,7 @@
 /** Operations of a standby: a cluster that follows the backups of another one, and can take over its volumes. */
 
 import { bandwidthFields } from './backups/backups.ts';
-import { restoredItem } from './backups/restore-views.ts';
+import { allowPlainStore, restoredItem } from './backups/restore-views.ts';
 import { backupId } from './backups/views.ts';
 import { errorBody, queryFlag, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
@@ -46,6 +46,10 @@ const standbySummary = (z: Zod) =>
     lagging: z.boolean().describe('no run was applied, or two later ones are overdue'),
     problem: errorBody(z).nullable().describe('why the last pass over the target has failed, or is waiting'),
     bytesPerSecond: z.number().nullable().optional().describe('the bandwidth limit'),
+    exposesSource: z
+      .boolean()
+      .optional()
+      .describe('the followed store is encrypted, and this one is plain without `allowPlain`'),
     behind: z
       .object({
         groups: z.array(lateGroup(z)).describe('at most 50, first copies first'),
@@ -112,6 +116,7 @@ export const standbyOperations = {
         target: z.string().min(1).max(4096).describe('a directory, or s3://BUCKET/PREFIX'),
         schedule: z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, 'it is not a valid schedule name'),
         key: targetKey(z),
+        allowPlain: allowPlainStore(z),
         bytesPerSecond: bandwidthFields(z).shape.bandwidth.nullable().describe('a limit, or null; default: unchanged'),
         cluster: z.string().min(1).max(64).optional().describe('the start of its id, if several have this schedule'),
       }),

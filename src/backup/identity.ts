@@ -15,16 +15,21 @@ const FIELDS = 'id,name,origin,originId,labels';
 /**
  * Initializes the target for backups of these volumes, and returns its id. Writes nothing if the location is empty
  * although one of them was backed up there, or if it is plain although the cluster has any record of its encryption.
+ * Without `allowPlain`, an encrypted cluster refuses every plain target.
  */
-export async function prepareForBackup(context: ClusterContext, volumes: VolumeSelection): Promise<string> {
+export async function prepareForBackup(
+  context: ClusterContext,
+  volumes: VolumeSelection,
+  allowPlain = false,
+): Promise<string> {
   const { identity } = context.target;
   if (identity.id === null) await identity.open();
   if (identity.isEmpty) await refuseEmptied(context, volumes);
   if (!identity.isEncrypted) await refusePlain(context);
+  if (!identity.isEncrypted && !allowPlain) await refuseEncryptedStore(context);
   if (identity.isEmpty) await warnOfEmptied(context);
-  const keyWarnings = identity.isEmpty ? identity.keyWarnings : [];
   const id = await identity.initialize();
-  for (const warning of [...identity.defects, ...keyWarnings]) context.onWarning?.(warning);
+  for (const warning of identity.defects) context.onWarning?.(warning);
   return id;
 }
 
@@ -74,6 +79,17 @@ async function refusePlain(context: ClusterContext): Promise<void> {
   if (target.identity.isEmpty) throw missingTarget(target, record.history, true);
   throw new ArchipelagoError('conflict', `the target ${target.name} is not encrypted, but ${record.history}`, {
     hint: `check whether the target was replaced; for plain backups, use another location, or ${record.remedy}`,
+  });
+}
+
+async function refuseEncryptedStore({ client, target, signal }: ClusterContext): Promise<void> {
+  if (!(await client.request('identity', {}, { signal })).storeEncrypted) return;
+  const { isEmpty } = target.identity;
+  const message = `the store is encrypted, but the target ${target.name} ${isEmpty ? 'would be' : 'is'} plain`;
+  throw new ArchipelagoError('conflict', message, {
+    hint:
+      `${isEmpty ? 'check the location, and' : 'use a new location, and'} encrypt it with --key-file; ` +
+      "--allow-plain lets the target's readers see all data",
   });
 }
 

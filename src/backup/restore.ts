@@ -6,6 +6,7 @@ import type { VolumeView } from '../api/admin.ts';
 import type { LostRange, RestoredVolume } from '../api/backups/restore-views.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, refusePadded, refusePaddedSuffix } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
+import { refusePlainStore } from './encrypted-source.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { salvaging } from './salvage/salvage.ts';
@@ -24,6 +25,8 @@ import {
 interface RestoreOptions extends SettingsRequest {
   /** Takes names that are reserved for the clients of renamed volumes. */
   readonly force?: boolean | undefined;
+  /** Accepts a plain store for the backup of an encrypted one. */
+  readonly allowPlain?: boolean | undefined;
 }
 
 export interface RestoreRequest extends RestoreOptions {
@@ -69,6 +72,7 @@ async function restoreSelection(
   options: RestoreOptions,
   context: ClusterContext,
 ): Promise<RestoredVolume[]> {
+  await refusePlainStore(headers, options, context);
   const members: GroupMember[] = [];
   for (const header of headers) {
     if (!options.acceptLoss) refuseSourceDamage(header);

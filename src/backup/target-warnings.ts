@@ -11,15 +11,18 @@ type Context = Pick<ClusterContext, 'target' | 'client'>;
 /** The target must have been initialized through this context. */
 export async function targetWarnings(context: Context): Promise<string[]> {
   // A warning is not worth a failed backup.
-  const checks = await Promise.allSettled([ownStoreWarnings(context), plainTargetWarnings(context)]);
-  return checks.flatMap((check) => (check.status === 'fulfilled' ? check.value : []));
+  return ownStoreWarnings(context).catch(() => []);
 }
 
-async function plainTargetWarnings({ target, client }: Context): Promise<string[]> {
-  if (target.isEncrypted || !(await client.request('identity', {}, REQUEST)).storeEncrypted) return [];
+/** For `backup init`, which writes no data, and may prepare the target for another cluster. */
+export async function plainTargetWarnings({ target, client }: Context): Promise<string[]> {
+  if (target.isEncrypted) return [];
+  // The command needs no cluster.
+  const identity = await client.request('identity', {}, REQUEST).catch(() => null);
+  if (!identity?.storeEncrypted) return [];
   return [
-    `the store is encrypted, but the target ${target.name} is not, so its readers see all data; ` +
-      'create a new one with `archipelago backup init --key-file`',
+    `the store is encrypted, but the target ${target.name} is not, so backups to it need --allow-plain; ` +
+      'create another one with `archipelago backup init --key-file`',
   ];
 }
 

@@ -22,6 +22,9 @@ import { readStoreKey } from './store-key.ts';
 /** The index of the disk cache then takes less than a quarter of the host's memory. */
 const MAX_CACHE_PER_MEMORY = 32;
 
+/** The errors of an opening that no repetition can fix. */
+export const PERMANENT_STORE_ERRORS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
+
 type RadosConfig = Extract<NodeConfig['store'], { kind: 'rados' }>;
 
 /** What a process does with its store. `takeovers` is for a process whose event loop a takeover must not block. */
@@ -83,15 +86,23 @@ export async function openStore(
  * Rejects as `openStore` would for a missing, wrong or needless key, and writes nothing. Returns the key slots, which a
  * plain store lacks.
  */
-export async function checkStoreKey(store: NodeConfig['store'], clusterId: string): Promise<StoreSlot[]> {
-  if (store.kind === 'memory') return [];
+export function checkStoreKey(store: NodeConfig['store'], clusterId: string): Promise<StoreSlot[]> {
+  return withStoreKeys(store, clusterId, (keys) => keys?.list() ?? []);
+}
+
+/** Unlocks the store without opening it. A plain store has no keys. */
+export async function withStoreKeys<Result>(
+  store: NodeConfig['store'],
+  clusterId: string,
+  use: (keys: StoreKeys | undefined) => Result | Promise<Result>,
+): Promise<Result> {
+  if (store.kind === 'memory') return use(undefined);
   const key = await readStoreKey(store);
-  const listSlots = (keys: StoreKeys | undefined) => keys?.list() ?? [];
-  if (store.kind === 'file') return listSlots(await unlockFileStore(store.directory, clusterId, key));
+  if (store.kind === 'file') return use(await unlockFileStore(store.directory, clusterId, key));
   const connection = { ...radosLocation(store, clusterId), onBlocklisted: () => undefined };
   const ceph = await RadosInspector.connect(connection, systemClock);
   try {
-    return await listSlots(await ceph.unlock(key));
+    return await use(await ceph.unlock(key));
   } finally {
     await ceph.close();
   }

@@ -5,7 +5,12 @@
 import { chmod, link, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
-import { ArchipelagoError, isSystemError, syncDirectory } from '../base/index.ts';
+import { ArchipelagoError, isSystemError, syncDirectory, writeAtomically } from '../base/index.ts';
+import { looksEncrypted } from '../crypto/cipher.ts';
+import type { MasterKey } from '../crypto/master-key.ts';
+import { type NodeKeySource, unsealFile } from '../crypto/sealed-file.ts';
+
+const SEALED_NAME = 'identity';
 
 export interface PeerIdentity {
   readonly peerId: string;
@@ -14,10 +19,16 @@ export interface PeerIdentity {
 
 /**
  * Reads the key at `path`, or creates one with mode 0600. Processes that start concurrently get the same key: the file
- * appears atomically, and the first creator wins.
+ * appears atomically, and the first creator wins. Only a sealed file needs `nodeKey`.
  */
-export async function loadOrCreateIdentity(path: string): Promise<PeerIdentity> {
-  return (await load(path)) ?? (await create(path)) ?? (await loadExisting(path));
+export async function loadOrCreateIdentity(path: string, nodeKey?: NodeKeySource): Promise<PeerIdentity> {
+  return (await load(path, nodeKey)) ?? (await create(path)) ?? (await loadExisting(path));
+}
+
+/** Replaces a plain key file atomically. Its key grants membership, and with that the secrets of the cluster. */
+export async function sealIdentity(path: string, key: MasterKey): Promise<void> {
+  const content = await readFile(path);
+  if (!looksEncrypted(content)) writeAtomically(path, key.encrypt(SEALED_NAME, content), { mode: 0o600 });
 }
 
 /** Creates an identity that is not stored, for tests. */
@@ -26,8 +37,8 @@ export async function ephemeralIdentity(): Promise<PeerIdentity> {
   return identify(await generateKeyPair('Ed25519'));
 }
 
-async function load(path: string): Promise<PeerIdentity | null> {
-  let bytes: Uint8Array;
+async function load(path: string, nodeKey?: NodeKeySource): Promise<PeerIdentity | null> {
+  let bytes: Buffer;
   try {
     const { mode } = await stat(path);
     if ((mode & 0o077) !== 0) {
@@ -38,6 +49,7 @@ async function load(path: string): Promise<PeerIdentity | null> {
     if (isSystemError(error, 'ENOENT')) return null;
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
+  bytes = await unsealFile(path, SEALED_NAME, bytes, nodeKey);
   const { privateKeyFromProtobuf } = await import('@libp2p/crypto/keys');
   try {
     const privateKey = privateKeyFromProtobuf(bytes);

@@ -1,5 +1,5 @@
 export { NetHost } from './host.ts';
-export { ephemeralIdentity, loadOrCreateIdentity, type PeerIdentity } from './identity.ts';
+export { ephemeralIdentity, loadOrCreateIdentity, type PeerIdentity, sealIdentity } from './identity.ts';
 export { type NonMemberService, requestAsNonMember } from './non-members.ts';
 export {
   type CallOptions,

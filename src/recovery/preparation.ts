@@ -1,5 +1,5 @@
 /** The steps that `node recover` and `cluster restore` share, from reading the store to the new incarnation. */
-import type { Clock } from '../base/index.ts';
+import { type Clock, supports } from '../base/index.ts';
 import type { BackupParts, NodeStore } from '../blocker/index.ts';
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { NodeConfig } from '../daemon/config.ts';
@@ -8,7 +8,8 @@ import { FLOOR_LEVEL, type Registry } from '../registry/index.ts';
 import { reviewCredentials } from './fates/unconfirmed.ts';
 import { type SurvivingNode, startIncarnation } from './new-incarnation.ts';
 import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
-import { findBackupsBefore, localBasesOf, storeBase, withoutBases } from './registry-backup/base.ts';
+import { findBackupsBefore, storeBase, withoutBases } from './registry-backup/base.ts';
+import { localBasesOf } from './registry-backup/local-bases.ts';
 import { isNewer, type SavedState, stateOfBackup } from './registry-backup/newest-state.ts';
 import { findBackups } from './registry-backup/reader.ts';
 import { readCopies } from './registry-backups.ts';
@@ -37,7 +38,7 @@ export type IncarnationStart = (log: Pick<SurvivingNode, 'config' | 'registry' |
 export async function prepareRecovery(
   config: NodeConfig,
   store: NodeStore,
-  { clock, localBases = localBasesOf(config) }: RecoveryEnvironment,
+  { clock, localBases }: RecoveryEnvironment,
   choose: (stored: readonly SavedState[], problems: readonly string[]) => StartingPoint | Promise<StartingPoint>,
 ) {
   const parts = await readCopies(store.backups);
@@ -53,7 +54,11 @@ export async function prepareRecovery(
   await checkAllStopped(store, statusRecords, clock);
   const level = levelAfterRecovery(state, stored);
   const from = state.registry.level;
+  const nodeKey = store.keys?.master.deriveNodeKey();
+  const seals = supports(level, 'sealedFiles');
   return {
+    /** Set if the recovered node must seal its files. */
+    sealingKey: seals ? nodeKey : undefined,
     state,
     stored,
     problems,
@@ -62,7 +67,12 @@ export async function prepareRecovery(
     effects: { ...report, ...(from < level && { upgrade: { from, level } }) },
     /** The base must be stored first: without it, `gc adopt` could apply an older backup to the new incarnation. */
     async commit(withLog: (start: IncarnationStart) => Promise<number>): Promise<number> {
-      await storeBase(store.backups, localBases, (await store.incarnation()) + 1, state);
+      await storeBase(
+        store.backups,
+        localBases ?? localBasesOf(config, nodeKey, seals),
+        (await store.incarnation()) + 1,
+        state,
+      );
       return withLog((log) => startIncarnation({ ...log, self, others, statusRecords, store, revocations, level }));
     },
   };

@@ -7,7 +7,10 @@ import type { Recovery } from '../api/host/recovery.ts';
 import { ArchipelagoError, assert, pathExists, silentLog } from '../base/index.ts';
 import type { NodeStore } from '../blocker/index.ts';
 import { startFile } from '../cluster/status-records/start-file.ts';
+import type { MasterKey } from '../crypto/master-key.ts';
+import { cipherOf } from '../crypto/sealed-file.ts';
 import type { NodeConfig } from '../daemon/config.ts';
+import { NodeKeys } from '../daemon/node-keys.ts';
 import { openStore } from '../daemon/open-store.ts';
 import { refuseRemoved } from '../daemon/start-checks.ts';
 import { LevelStorage, Survivor } from '../raft/index.ts';
@@ -31,7 +34,7 @@ export async function recover(
       hint: 'run this command on a surviving node',
     });
   }
-  const log = new NodeLog(config);
+  const log = new NodeLog(config, new NodeKeys(config, environment.clock, silentLog));
   try {
     await log.open();
     const record = log.registry.node(name);
@@ -99,6 +102,7 @@ async function recoverFrom(
   } as const;
   if (!acceptsLoss) return { ...found, incarnation: null };
   const incarnation = await prepared.commit(async (start) => {
+    if (prepared.sealingKey !== undefined) await log.seal(prepared.sealingKey);
     if (state !== own) await log.replace(state, record);
     return start({ config, registry: log.registry, survivor: log.survivor });
   });
@@ -109,11 +113,13 @@ async function recoverFrom(
 class NodeLog {
   readonly registry = new Registry();
   private readonly config: NodeConfig;
+  private readonly keys: NodeKeys;
   private storage: LevelStorage | null = null;
   private opened: Survivor | null = null;
 
-  constructor(config: NodeConfig) {
+  constructor(config: NodeConfig, keys: NodeKeys) {
     this.config = config;
+    this.keys = keys;
   }
 
   get survivor(): Survivor {
@@ -123,8 +129,19 @@ class NodeLog {
 
   async open(): Promise<void> {
     const { name, raftDirectory } = this.config;
-    this.storage = await LevelStorage.open({ id: name, directory: raftDirectory, bootstrap: [], log: silentLog });
+    const unlock = () => this.keys.nodeKey().then(cipherOf);
+    this.storage = await LevelStorage.open({
+      id: name,
+      directory: raftDirectory,
+      bootstrap: [],
+      log: silentLog,
+      unlock,
+    });
     this.opened = await Survivor.open(this.storage, this.registry);
+  }
+
+  async seal(key: MasterKey): Promise<void> {
+    await this.storage?.seal(cipherOf(key));
   }
 
   /** Replaces the node's state. That makes it the only member, so it is barred from starting until recovery ends. */

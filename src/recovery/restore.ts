@@ -15,8 +15,11 @@ import {
   syncDirectoryBlocking,
 } from '../base/index.ts';
 import type { NodeStore } from '../blocker/index.ts';
+import type { MasterKey } from '../crypto/master-key.ts';
+import { cipherOf } from '../crypto/sealed-file.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import { lockDirectory } from '../daemon/lock.ts';
+import { nodeKeyOf } from '../daemon/node-keys.ts';
 import { openStore } from '../daemon/open-store.ts';
 import { refuseRemoved } from '../daemon/start-checks.ts';
 import { loadOrCreateIdentity } from '../net/index.ts';
@@ -26,6 +29,7 @@ import type { OtherNode, SurvivorIdentity } from './new-incarnation.ts';
 import { type IncarnationStart, prepareRecovery, type RecoveryEnvironment } from './preparation.ts';
 import { decodeBackup } from './registry-backup/format.ts';
 import { isNewer, newestState, type SavedState, savedState } from './registry-backup/newest-state.ts';
+import { parseSealedBackup, unsealBackup } from './registry-backup/sealed-backup.ts';
 
 export interface RestoreEnvironment extends RecoveryEnvironment {
   /** Runs after the backup file is read and before the first write. It may drop root privileges. */
@@ -50,7 +54,7 @@ export async function restore(
         'otherwise use another directory',
     });
   }
-  const given = file === null ? null : readBackupFile(file, config.clusterId);
+  const openFile = file === null ? null : readBackupFile(file, config);
   await environment.prepare?.();
   mkdirSync(dataDirectory, { recursive: true });
   const unlock = await lockDirectory(dataDirectory);
@@ -59,7 +63,7 @@ export async function restore(
     throw error;
   });
   try {
-    return await restoreFrom(config, given, store, environment);
+    return await restoreFrom(config, openFile && (await openFile(store)), store, environment);
   } finally {
     await store.close();
     await unlock();
@@ -77,14 +81,14 @@ async function restoreFrom(
   const prepared = await prepareRecovery(config, store, environment, async (stored, problems) => {
     const state = given === null ? stored[0] : newestState(given, stored);
     if (state === undefined) throw noBackup(problems);
-    const { peerId } = await loadOrCreateIdentity(config.identityFile);
+    const { peerId } = await loadOrCreateIdentity(config.identityFile, () => nodeKeyOf(store));
     const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };
     // The backup in the store may have nodes that the file lacks.
     const registries = [state, ...stored.slice(0, 1)].map(({ registry }) => registry);
     return { state, self, others: othersOf(self, registries) };
   });
   const { state: saved, problems, others, effects } = prepared;
-  const incarnation = await prepared.commit((start) => createRaftLog(config, saved, start));
+  const incarnation = await prepared.commit((start) => createRaftLog(config, saved, start, prepared.sealingKey));
   const [newest = null] = prepared.stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
   const records = [...saved.registry.volumes()].filter(({ importer }) => importer === null);
@@ -119,12 +123,19 @@ async function createRaftLog(
   { name, raftDirectory }: NodeConfig,
   { origin, entries }: SavedState,
   start: IncarnationStart,
+  key: MasterKey | undefined,
 ): Promise<number> {
   const directory = `${raftDirectory}.restoring`;
   rmSync(directory, { recursive: true, force: true });
-  const open = () => LevelStorage.open({ id: name, directory, bootstrap: [], log: silentLog });
+  const unlock = key && (async () => cipherOf(key));
+  const open = () => LevelStorage.open({ id: name, directory, bootstrap: [], log: silentLog, unlock });
   const empty = await open();
-  await Survivor.plant(empty, name, entries, origin).finally(() => empty.close());
+  try {
+    if (key !== undefined) await empty.seal(cipherOf(key));
+    await Survivor.plant(empty, name, entries, origin);
+  } finally {
+    await empty.close();
+  }
   const storage = await open();
   let incarnation: number;
   try {
@@ -142,19 +153,39 @@ async function createRaftLog(
 /** The uncompressed text of a backup cannot be longer either, because it must fit into one string. */
 const MAX_BACKUP_FILE_BYTES = 512 * 2 ** 20;
 
-function readBackupFile(file: string, clusterId: string): SavedState {
-  let bytes: Uint8Array;
+/** Checks all that needs no store. The result completes the reading, which may need the store's key. */
+function readBackupFile(file: string, config: NodeConfig): (store: NodeStore) => Promise<SavedState> {
+  let bytes: Buffer;
   try {
     bytes = readSmallFile(file, { maxBytes: MAX_BACKUP_FILE_BYTES });
   } catch (error) {
     if (!isSystemError(error, 'ENOENT')) throw ArchipelagoError.from(error, `reading ${file}`);
     throw new ArchipelagoError('not-found', `there is no file ${file}`, { cause: error });
   }
-  const { origin, entries } = decodeBackup(bytes, file);
-  if (origin.clusterId === clusterId) return savedState(origin, entries);
+  const decode = (plain: Buffer) => {
+    const { origin, entries } = decodeBackup(plain, file);
+    requireCluster(file, origin.clusterId, config);
+    return savedState(origin, entries);
+  };
+  const sealed = parseSealedBackup(bytes, file);
+  if (sealed === null) {
+    const state = decode(bytes);
+    return async () => state;
+  }
+  requireCluster(file, sealed.clusterId, config);
+  return async ({ keys }) => {
+    if (keys?.master.id === sealed.keyId) return decode(unsealBackup(sealed, keys.master, file));
+    throw new ArchipelagoError('conflict', `${file} is encrypted with the key of another store`, {
+      hint: 'check that node.toml names the store of the lost cluster',
+    });
+  };
+}
+
+function requireCluster(file: string, fileClusterId: string, { clusterId }: NodeConfig): void {
+  if (fileClusterId === clusterId) return;
   throw new ArchipelagoError(
     'conflict',
-    `${file} belongs to cluster ${origin.clusterId}, but node.toml specifies cluster ${clusterId}`,
+    `${file} belongs to cluster ${fileClusterId}, but node.toml specifies cluster ${clusterId}`,
     {
       hint: 'set `clusterId` in node.toml to the id of the cluster that owns this store',
     },

@@ -139,6 +139,7 @@ function usesWriterRule(command: Command): boolean {
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
   if (usesWriterRule(command)) return FEATURES.oneWriter;
+  if (targetOf(command)?.allowPlain) return FEATURES.plainTargetConsent;
   if (hasBasis(command)) return Math.max(PAST_FEATURES.basis, COMMANDS[command.type].level);
   if (command.type === 'createSchedule' && hasScheduleOptions(command.schedule)) return PAST_FEATURES.scheduleOptions;
   if (command.type === 'finishRun' && ('verification' in command.outcome || 'bases' in command.outcome))
@@ -156,4 +157,10 @@ export function levelOf(command: Command): number {
   if (command.type === 'addUser' && hasKeyFields(command.user)) return PAST_FEATURES.namedKeys;
   if (command.type === 'addRestoredUsers' && command.users.some(hasKeyFields)) return PAST_FEATURES.namedKeys;
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
+}
+
+function targetOf(command: Command) {
+  if (command.type === 'createSchedule') return command.schedule.target;
+  if (command.type === 'followStandby') return command.standby.target;
+  return command.type === 'changeSchedule' ? command.set.target : undefined;
 }

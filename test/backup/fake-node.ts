@@ -51,6 +51,7 @@ export async function startNode() {
   const exportDisk = (size: number) => directory.volumes.set('disk', new RamVolume(size)).get('disk')!;
   /** A test replaces a route to inject a fault. */
   const routes = {
+    identity: () => ({}),
     volumeUri(_: { name: string }) {},
     reportProgress(_: { body: { complete: boolean } }) {},
     jobInfo() {},

@@ -50,6 +50,7 @@ const NEEDS: Partial<Record<Type, readonly Type[]>> = {
   noticePromotion: ['createSchedule'],
   acceptPromotions: ['noticePromotion'],
   reportBacklog: ['followStandby'],
+  markStandbySource: ['followStandby'],
   checkpointReplica: ['followStandby', ...HIDDEN_SNAPSHOT],
   recordReplica: ['followStandby', ...HIDDEN_SNAPSHOT],
   publishReplicas: ['recordReplica'],

@@ -61,6 +61,7 @@ async function handOver(month: CloudContext, cloud: Cloud, from: Cluster, to: Cl
 async function createSchedule({ standby, diskBackups, plan }: CloudContext, { schedules }: Cloud): Promise<void> {
   const labels = Object.entries(WITH_BACKUPS).flatMap((label) => ['--label', label.join('=')]);
   const settings = ['--cron', schedules.cron, '--keep', String(plan.keptBackups), '--to', diskBackups.target];
+  if (standby.isEncrypted) settings.push('--allow-plain');
   await standby.json('schedule', 'create', diskBackups.name, ...labels, ...settings);
   await standby.json('schedule', 'run', diskBackups.name);
 }

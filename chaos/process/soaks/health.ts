@@ -82,7 +82,9 @@ async function createScheduledVolumes(cluster: Cluster, request: AdminRequest): 
   const target = join(dirname(cluster.directory), 'backups');
   mkdirSync(target);
   await request('createSchedule', { body: { name: 'snapshots', labels: LABELS, cron: '30 * * * * *', keep: 2 } });
-  await request('createSchedule', { body: { name: 'backups', labels: LABELS, cron: '*/3 * * * *', keep: 1, target } });
+  await request('createSchedule', {
+    body: { name: 'backups', labels: LABELS, cron: '*/3 * * * *', keep: 1, target, ...cluster.plainTarget },
+  });
   await request('runSchedule', { name: 'backups' });
 }
 

@@ -37,6 +37,9 @@ export const bandwidthFields = (z: Zod) => {
 export const asOfFields = (z: Zod) =>
   z.object({ asOf: z.iso.datetime({ offset: true }).optional().describe('read a versioned bucket as it was then') });
 
+export const allowPlainTarget = (z: Zod) =>
+  z.boolean().optional().describe('the target may be plain, although the store is encrypted; since 0.8.0');
+
 const backupIds = (z: Zod) => z.array(backupId(z)).max(MAX_IDS);
 
 export const backupOperations = {
@@ -51,6 +54,7 @@ export const backupOperations = {
         ...bandwidthFields(z).shape,
         full: flag(z, 'read all data, even if there is a base'),
         chunkSize: chunkSize(z).optional(),
+        allowPlain: allowPlainTarget(z),
       }),
     response: createdBackup,
   },

@@ -5,12 +5,16 @@ import type { Infer, Zod } from '../operation.ts';
 import { volumeView } from '../volumes/volumes.ts';
 import { backupId } from './views.ts';
 
+export const allowPlainStore = (z: Zod) =>
+  z.boolean().optional().describe('this store may be plain, although the backed-up one is encrypted; since 0.8.0');
+
 export const restoreOptions = (z: Zod) => ({
   account: accountName(z).optional().describe('default: none'),
   force: forceName(z),
   acceptLoss: flag(z, 'restore damaged and missing chunks as zeros'),
   withSettings: flag(z, 'apply the labels, I/O limits, protection and the setting of writers'),
   withAccess: flag(z, 'apply the access grants'),
+  allowPlain: allowPlainStore(z),
 });
 
 export type LostRange = Infer<typeof lostRanges>[number];

@@ -3,7 +3,7 @@
 import { timestamp, volumeName } from '../fields.ts';
 import type { Infer, Operations, Zod } from '../operation.ts';
 import { MAX_GROUP_VOLUMES } from '../volumes/group-snapshots.ts';
-import { backupId, sourceDetails } from './views.ts';
+import { backupId, encryptedSource, sourceDetails } from './views.ts';
 
 /** Identifies the content of a snapshot. No request can change any of these fields. */
 export type SnapshotIdentity = Infer<typeof snapshotIdentity>;
@@ -64,6 +64,7 @@ export const backupSessionOperations = {
         uri: z.string().describe("the snapshot's NBD URI on the responding node"),
         snapshot: snapshotIdentity(z),
         isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data'),
+        encryptedSource: encryptedSource(z),
         usesLayers: z.literal(true).describe('the manifest may have version 2'),
         bases: baseList(z).describe(
           'candidates, the best first; the client must match each snapshot to the manifest of its backup',

@@ -8,7 +8,8 @@ import { labelFields, personFields } from '../sso-fields.ts';
 import { volumeDescription } from '../volumes/descriptions.ts';
 import { lastKnownId, nextVolumeId } from './sessions.ts';
 
-/** Keeps a request below the limit on its body. */
+/** Keeps a request below the limit on its body. */ import { encryptedSource } from './views.ts';
+
 export const MAX_SITE_BATCH = 1000;
 
 const hex = (z: Zod, digits: number) => z.string().regex(new RegExp(`^[0-9a-f]{${digits}}$`));
@@ -85,6 +86,7 @@ export const siteState = (z: Zod) =>
     at: z.iso.datetime(),
     nextVolumeId: nextVolumeId(z),
     level: z.int().describe('the feature level'),
+    encryptedSource: encryptedSource(z),
     accounts: z.array(siteAccount(z)),
     schedules: z.array(siteSchedule(z)).max(MAX_SITE_BATCH),
     trashRetentionMs: z.int().min(0),

@@ -3,9 +3,9 @@
 import { accountName, chunkSize, errorBody, flag, labelMap, labelValue, timestamp } from '../fields.ts';
 import type { Infer, Operations, Zod } from '../operation.ts';
 import { MAX_PARALLEL } from '../schedules.ts';
-import { asOfFields, bandwidthFields, targetFields } from './backups.ts';
+import { allowPlainTarget, asOfFields, bandwidthFields, targetFields } from './backups.ts';
 import { objectBackup, objectRestore } from './objects.ts';
-import { restoredItem } from './restore-views.ts';
+import { allowPlainStore, restoredItem } from './restore-views.ts';
 import { MAX_SITE_BATCH, restoredSetting } from './site-state.ts';
 import { backupId, backupList, backupView, createdBackup } from './views.ts';
 
@@ -31,6 +31,7 @@ const runView = (z: Zod) =>
     clusterId: z.string(),
     schedule: backupView(z).shape.schedule,
     ...runSummary(z).shape,
+    encryptedSource: backupView(z).shape.encryptedSource,
     backups: z.number().describe('the volumes of which the target has a backup from this run'),
   });
 
@@ -40,6 +41,7 @@ const siteBackupRequest = (z: Zod) =>
     full: z.boolean().optional().describe('read all data, even if there is a base'),
     chunkSize: chunkSize(z).optional().describe('that of the volumes; default: that of the base, or 1 MiB'),
     parallel: z.int().min(1).max(MAX_PARALLEL).optional().describe('the volumes to back up at once'),
+    allowPlain: allowPlainTarget(z),
   });
 
 export type SiteBackup = Infer<typeof siteBackup>;
@@ -81,6 +83,7 @@ export const siteRestoreRequest = (z: Zod) =>
     withRevokedAccess: option(z, 'also restore grants and keys that may have been revoked'),
     replaceOlder: option(z, 'replace what an earlier restore has left; needs `withAccess`'),
     acceptLoss: option(z, 'restore what is intact of damaged backups'),
+    allowPlain: allowPlainStore(z),
     dryRun: option(z, 'only return the plan'),
   });
 

@@ -17,6 +17,9 @@ export const sourceDetails = (z: Zod) => ({
 });
 
 export type BackupView = Infer<typeof backupView>;
+export const encryptedSource = (z: Zod) =>
+  z.literal(true).optional().describe('only if the backed-up cluster has an encrypted store; since 0.8.0');
+
 export const backupView = (z: Zod) =>
   z.object({
     id: backupId(z),
@@ -33,6 +36,7 @@ export const backupView = (z: Zod) =>
     // These fields are absent, and so unknown, in a backup of 0.4.0.
     ...z.object(sourceDetails(z)).partial().shape,
     sourceDamage: z.string().optional().describe('only if the data was known to be damaged when it was backed up'),
+    encryptedSource: encryptedSource(z),
   });
 
 export type CreatedBackup = Infer<typeof createdBackup>;

@@ -53,6 +53,7 @@ export const HEALTH_CODES = {
   'schedule-superseded': code('Another cluster has taken over', 'critical'),
   'standby-failing': code('Standby failing', 'warning'),
   'standby-lagging': code('Standby lagging', 'warning'),
+  'standby-unencrypted': code('The standby is not encrypted', 'warning'),
   'standby-name-conflict': code('Name conflict at the standby', 'warning'),
   'promotion-unfinished': code('The promotion is not finished', 'warning'),
   'schedule-failing': code('Schedule failing', 'warning'),

@@ -32,6 +32,8 @@ export interface BackupRequest {
   /** The site backup that this one belongs to. */
   readonly run?: string | undefined;
   readonly part?: 'snapshot' | undefined;
+  /** Accepts a plain target although the store is encrypted. */
+  readonly allowPlain?: boolean | undefined;
   /** Set by a caller that has prepared the target. */
   readonly targetKey?: string | undefined;
   /** Does not look for the base's chunks, unless some are known to be damaged. A later backup must do that. */
@@ -65,7 +67,7 @@ export async function createBackup(request: BackupRequest, context: ClusterConte
 
 async function begin(request: BackupRequest, context: ClusterContext): Promise<Session> {
   const { volume, part } = request;
-  const targetKey = request.targetKey ?? (await prepareTarget(volume, context));
+  const targetKey = request.targetKey ?? (await prepareTarget(request, context));
   return beginInOrder({ volume, targetKey, part }, request.targetKey !== undefined, context);
 }
 
@@ -134,9 +136,9 @@ async function writeBackup(
 }
 
 /** Returns the key of the target. */
-async function prepareTarget(volume: string, context: ClusterContext): Promise<string> {
+async function prepareTarget({ volume, allowPlain }: BackupRequest, context: ClusterContext): Promise<string> {
   // A mistyped volume name must not leave a new target behind.
   await context.client.request('volumeUri', { name: volume });
-  await prepareForBackup(context, [volume]);
+  await prepareForBackup(context, [volume], allowPlain);
   return targetKeyOf(context.target);
 }

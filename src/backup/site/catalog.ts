@@ -77,6 +77,7 @@ export async function writeCatalog(
     createdAt: catalog.at,
     snapshotAt: catalog.at,
     nextVolumeId: catalog.nextVolumeId,
+    encryptedSource: catalog.encryptedSource,
     snapshotId: '0',
     snapshotRoot: null,
     size: content.length,

@@ -7,6 +7,7 @@ import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts'
 import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
 import { ArchipelagoError, batchesOf, wasEnabled } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import { refusePlainStore } from '../encrypted-source.ts';
 import { isFuture } from '../history/order-doubts.ts';
 import { runIdOf } from '../history/timeline.ts';
 import type { DiskObject, RestoredAccount } from '../objects/requests.ts';
@@ -119,6 +120,8 @@ class SiteRestorer {
   async run(isSameCluster: boolean): Promise<SiteRestore> {
     const { scope, source, contents, selection, result, dryRun } = this;
     const isSite = scope.kind === 'site';
+    const sources = [...source.runs.map(({ view }) => view), ...selection.volumes.map(({ header }) => header)];
+    await refusePlainStore(sources, this.request, this.context);
     if (!this.request.acceptLoss) await this.refuseStaleVolumes();
     // It precedes every change, because it fails if a later run is unreadable.
     if (this.withAccess) this.later = await readLaterRuns(contents, source, this.context);

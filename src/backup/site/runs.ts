@@ -37,7 +37,9 @@ export function runsOf(headers: readonly Header[]): Run[] {
     const newest = catalogs.at(-1);
     if (id === null || newest === undefined) continue;
     const { clusterId, schedule } = newest.header;
-    const view = { id, clusterId, schedule, ...newest.summary, backups: backedUpIds(manifests).size };
+    // A worker of version 0.7.0 may have written some of the manifests.
+    const source = manifests.some((each) => each.encryptedSource) && { encryptedSource: true as const };
+    const view = { id, clusterId, schedule, ...newest.summary, ...source, backups: backedUpIds(manifests).size };
     runs.push({ view, catalogs: catalogs.map(({ header }) => header), manifests });
   }
   return runs;

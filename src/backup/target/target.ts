@@ -32,10 +32,13 @@ export async function openTarget(transport: Transport, keys: TargetKeys): Promis
 
 export async function withTarget<Result>(
   location: string,
-  options: TransportOptions & TargetAccess & TargetKeys,
+  options: TransportOptions & TargetAccess & TargetKeys & { readonly readKeyFile?: typeof readKeyFile },
   work: (target: Target) => Promise<Result>,
 ): Promise<Result> {
-  const keys = { ...options, key: options.keyFile === undefined ? options.key : await readKeyFile(options.keyFile) };
+  const keys = {
+    ...options,
+    key: options.keyFile === undefined ? options.key : await (options.readKeyFile ?? readKeyFile)(options.keyFile),
+  };
   return withTransport(location, options, async (transport) => {
     const target = await openTarget(transport, keys).catch(async (error: unknown) => {
       if (!(error instanceof KeyError) || options.asOf === undefined) throw error;

@@ -48,6 +48,11 @@ export class StoreKeys {
     return (await this.read()).map(describe);
   }
 
+  /** Returns the content of the intact slots. */
+  async exportSlots(): Promise<Buffer[]> {
+    return (await this.read()).flatMap(({ wrapped }) => (wrapped === null ? [] : [wrapped]));
+  }
+
   /** Returns the slots that a user's key opens. */
   async openedBy(key: Buffer): Promise<StoreSlot[]> {
     return (await this.select(await this.read(), key)).map(describe);

@@ -254,8 +254,11 @@ export class MemberOperations {
     return retryUntil({ clock: this.options.clock, timeoutMs, intervalMs: POLL_MS }, attempt);
   }
 
-  /** Resolves to the new feature level. The volumes in `manyWriters` get that setting together with it. */
-  async finishUpgrade(manyWriters: readonly VolumeId[] = []): Promise<{ level: number }> {
+  /** Resolves to the new feature level. The exemptions from its rules take effect together with it. */
+  async finishUpgrade(
+    manyWriters: readonly VolumeId[] = [],
+    plainSchedules: readonly string[] = [],
+  ): Promise<{ level: number }> {
     const { raft, registry, links } = this.options;
     // The barrier includes every version that a node has registered before this call.
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
@@ -270,6 +273,7 @@ export class MemberOperations {
       type: 'raiseLevel',
       level: LATEST_LEVEL,
       ...(manyWriters.length > 0 && { manyWriters }),
+      ...(plainSchedules.length > 0 && { plainSchedules }),
     } as const;
     return { level: await propose<'raiseLevel', object>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }) };
   }

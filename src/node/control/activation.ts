@@ -4,11 +4,9 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { DataChannel } from '../../cluster/data-child.ts';
 import { advertisedAddresses } from '../../daemon/announced.ts';
 import { bootId } from '../../daemon/boot-id.ts';
+import { PERMANENT_STORE_ERRORS } from '../../daemon/open-store.ts';
 import { VERSION } from '../../daemon/version.ts';
 import type { Components } from './components.ts';
-
-/** The store errors that a restart of the data process cannot fix. */
-const PERMANENT_STORE_ERRORS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
 
 export async function activateDataProcess(node: Components, channel: DataChannel): Promise<void> {
   node.liveness.end();

@@ -29,12 +29,13 @@ import { systemClock } from '../../daemon/clock.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { FrontLink } from '../../daemon/front/link.ts';
 import { runJob } from '../../daemon/job/run.ts';
+import { NodeKeys } from '../../daemon/node-keys.ts';
 import { DATA_PID_FILE } from '../../daemon/start-checks.ts';
 import { VERSION } from '../../daemon/version.ts';
 import { AuditLog } from '../../gateway/admin/audit-log.ts';
 import type { HttpServer } from '../../gateway/admin/server.ts';
 import type { IndexCaller } from '../../objects/index.ts';
-import type { RaftNode } from '../../raft/index.ts';
+import type { LevelStorage, RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { TenantCredentials } from '../../services/accounts/credentials.ts';
@@ -63,6 +64,7 @@ export class Components {
   /** The options that most components take. */
   readonly shared: { node: string; version: string; config: NodeConfig; registry: Registry; clock: Clock; log: Log };
 
+  readonly keys: NodeKeys;
   readonly hosts: StoreHosts;
   /** Nothing may be written to the node's directory while this is displaced. */
   readonly home: PinnedDirectory;
@@ -95,6 +97,7 @@ export class Components {
 
   // The start sets these in this order. Calls from other nodes arrive as soon as the links exist.
   links!: ClusterLinks;
+  raftStorage!: LevelStorage;
   raft!: RaftNode;
   front!: FrontLink;
   prober: Prober | null = null;
@@ -112,6 +115,7 @@ export class Components {
     const { registry } = this;
     const shared = { node: config.name, version: VERSION, config, home, registry, clock: systemClock, log };
     this.shared = shared;
+    this.keys = new NodeKeys(config, systemClock, log);
     const propose: Propose = (command) => proposeUntilKnown(this.raft, systemClock, command);
     const [raft, links] = [() => this.raft, () => this.links];
     const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
@@ -160,6 +164,7 @@ export class Components {
     const { child, hang, fanout, admission, space, isReady } = this;
     this.services = createServices({
       ...shared,
+      keys: this.keys,
       runId: randomBytes(4).toString('hex'),
       raft,
       links,
@@ -188,9 +193,7 @@ export class Components {
     this.reporter = new StatusReporter({ config, ...sources });
     this.diagnostics = new Diagnostics({ ...shared, links, workers, relay: fanout.relay, dataPid: () => child.pid });
     this.mountCheck = config.store.kind === 'file' && config.store.sharedDirectory ? this.createMountCheck() : null;
-    const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);
-    const raise = () => this.members.finishUpgrade();
-    this.initialLevel = keepLevel ? null : new InitialLevel({ ...shared, firstMembers, raise });
+    this.initialLevel = keepLevel ? null : this.createInitialLevel();
   }
 
   /** True if the data process is in use and the lease is valid. */
@@ -250,6 +253,11 @@ export class Components {
       store: () => this.prober?.storeState().state ?? 'unknown',
       clocks: (nodes) => this.diagnostics.clocks(nodes),
     });
+  }
+
+  private createInitialLevel(): InitialLevel {
+    const firstMembers = (this.config.bootstrap?.members ?? []).map(({ name }) => name);
+    return new InitialLevel({ ...this.shared, firstMembers, raise: () => this.members.finishUpgrade() });
   }
 
   private createMountCheck(): MountCheck {

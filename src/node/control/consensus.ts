@@ -11,14 +11,16 @@ import { LeaderNotice } from '../../cluster/membership/leader-notice.ts';
 import { MemberOperations } from '../../cluster/membership/member-operations.ts';
 import { Membership } from '../../cluster/membership/membership.ts';
 import { endWhenRefused } from '../../cluster/membership/store-hosts.ts';
+import { cipherOf } from '../../crypto/sealed-file.ts';
 import { systemClock } from '../../daemon/clock.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
-import { RaftNode } from '../../raft/index.ts';
+import { LevelStorage, RaftNode } from '../../raft/index.ts';
 import type { Components } from './components.ts';
 import { nodeMethods } from './methods.ts';
 
 export async function startLinks(node: Components): Promise<void> {
-  const identity = await loadOrCreateIdentity(node.config.identityFile);
+  const identity = await loadOrCreateIdentity(node.config.identityFile, node.keys.waitForNodeKey);
   node.links = await ClusterLinks.start({
     ...node.shared,
     identity,
@@ -34,11 +36,17 @@ export async function startLinks(node: Components): Promise<void> {
 /** Takes the lock of `raft/`: afterwards this is the only control process of the node. */
 export async function openRaft(node: Components): Promise<void> {
   const { config, log } = node;
-  node.raft = await RaftNode.open({
+  const place = {
     id: config.name,
     directory: config.raftDirectory,
     pin: node.home,
     bootstrap: (config.bootstrap?.members ?? []).map(({ name }) => name),
+  };
+  const unlock = keyFileOf(config.store) === undefined ? undefined : () => node.keys.waitForNodeKey().then(cipherOf);
+  node.raftStorage = await LevelStorage.open({ ...place, log, unlock });
+  node.raft = await RaftNode.open({
+    ...place,
+    openStorage: async () => node.raftStorage,
     stateMachine: node.registry,
     transport: node.links,
     clock: systemClock,

@@ -6,7 +6,7 @@ import { isUnprotectedPort } from '../../daemon/http-access.ts';
 import { runJob } from '../../daemon/job/run.ts';
 import { VERSION } from '../../daemon/version.ts';
 import { startHttpServer } from '../../gateway/admin/server.ts';
-import { localBasesOf } from '../../recovery/registry-backup/base.ts';
+import { localBasesOf } from '../../recovery/registry-backup/local-bases.ts';
 import { AccountList } from '../../services/accounts/handlers.ts';
 import { HealthMonitor } from '../../services/health/monitor.ts';
 import { NodeMetrics } from '../../services/metrics/metrics.ts';

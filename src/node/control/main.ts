@@ -23,7 +23,8 @@ import {
   warnOfUnreachableSockets,
 } from '../../daemon/start-checks.ts';
 import { keyFileOf } from '../../daemon/store-key.ts';
-import { localBasesOf, removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
+import { removeBasesAfterAdoption } from '../../recovery/registry-backup/base.ts';
+import { localBasesOf } from '../../recovery/registry-backup/local-bases.ts';
 import { DRAIN_TIMEOUT_MS } from '../../services/nodes/drain.ts';
 import { CLIENTS_WITHIN_MS } from '../../services/nodes/status.ts';
 import { LogDiskWatch, testLogDisk } from '../../services/probes/log-disk.ts';
@@ -31,6 +32,7 @@ import { Prober } from '../../services/probes/prober.ts';
 import { Components } from './components.ts';
 import { openRaft, startLeases, startLinks, startMembership } from './consensus.ts';
 import { serveHttp } from './http.ts';
+import { sealFilesAtLevel } from './sealing.ts';
 
 /** How long one step of a clean stop may take. */
 const STOP_STEP_TIMEOUT_MS = 5000;
@@ -49,6 +51,8 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
   becomeDaemonProcess(log);
   warnOfSlowCipher(config, log);
   const node = new Components(config, await pinNodeDirectory(config, { log }), log, options.keepLevel);
+  // Nothing needs a clean stop yet, and the store may never return.
+  void signal.then(() => node.keys.isWaiting && process.exit(0));
   try {
     await start(node, options);
   } catch (error) {
@@ -79,6 +83,7 @@ async function start(node: Components, { front }: StartOptions): Promise<void> {
   startLeases(node);
   node.registry.onChange((change) => node.registryChanged(change));
   removeBasesAfterAdoption(localBasesOf(config), node.registry, log);
+  sealFilesAtLevel(node);
   node.updateGateway();
   await serveHttp(node);
   saveCompiledModules();

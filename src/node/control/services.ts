@@ -14,7 +14,7 @@ import type { DataMethods, NodeMethods } from '../../cluster/protocol.ts';
 import { SealWorker } from '../../cluster/seal-worker.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import type { RunJob } from '../../daemon/job/run.ts';
-import { keyFileOf } from '../../daemon/store-key.ts';
+import type { NodeKeys } from '../../daemon/node-keys.ts';
 import { JobTable } from '../../gateway/admin/job-table.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { backupStoreOf, RegistryBackupWriter } from '../../recovery/registry-backup/writer.ts';
@@ -45,6 +45,8 @@ export interface ServicesOptions extends Pick<DrainingOptions, 'others' | 'candi
   readonly config: NodeConfig;
   /** A simulated node has no directory. */
   readonly home?: PinnedDirectory;
+  /** A simulated node seals no files. */
+  readonly keys?: NodeKeys;
   readonly registry: Registry;
   readonly clock: Clock;
   readonly log: Log;
@@ -77,16 +79,16 @@ export function createServices(options: ServicesOptions) {
     links: { call: (...call) => links().call(...call), memberNames: () => links().memberNames() },
   });
   const jobs = new JobTable(options);
-  const backupKeys = new KeySharing(cluster, config.dataDirectory, options.home);
+  const backupKeys = new KeySharing(cluster, config.dataDirectory, options);
   const backupProcesses = new BackupProcesses(config, clock, options.runJob, backupKeys);
   const exports = new ExportSnapshots(cluster);
   const { methods: drainMethods, ...drain } = createDrain(options, cluster);
 
-  const context = { ...options, clusterId: config.clusterId, cluster, jobs, backupProcesses };
+  const isEncrypted = backupProcesses.isStoreEncrypted;
+  const context = { ...options, clusterId: config.clusterId, cluster, jobs, backupProcesses, isEncrypted };
   const scopedGc = new ScopedGcWorker(context);
   const gc = new GcWorker(context);
-  const isEncrypted = keyFileOf(config.store) !== undefined;
-  const registryBackup = new RegistryBackupWriter({ ...context, store: backupStoreOf(request), isEncrypted });
+  const registryBackup = new RegistryBackupWriter({ ...context, store: backupStoreOf(request) });
   const workers = new LeaderWorkers(context, [
     new TrashExpiry(context),
     scopedGc,
@@ -114,10 +116,10 @@ export function createServices(options: ServicesOptions) {
     skippedScans: () => gc.skipped,
   } satisfies Partial<Handlers<NodeMethods>>;
 
-  const own = { config, jobs, backupProcesses, exports };
+  const own = { config, keys: options.keys, jobs, backupProcesses, exports };
   const createAdmin = (others: Omit<AdminOptions, keyof typeof own>) => adminHandlers(cluster, { ...own, ...others });
 
-  return { cluster, jobs, exports, ...drain, workers, gc, scopedGc, registryBackup, methods, createAdmin };
+  return { cluster, jobs, exports, ...drain, workers, gc, scopedGc, registryBackup, backupKeys, methods, createAdmin };
 }
 
 function createDrain(options: ServicesOptions, cluster: ClusterAccess) {

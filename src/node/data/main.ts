@@ -29,6 +29,7 @@ import { FrontPort } from '../../daemon/front/port.ts';
 import { openLog } from '../../daemon/log.ts';
 import { NbdAlias } from '../../daemon/nbd-alias.ts';
 import { pinNodeDirectory } from '../../daemon/node-directory.ts';
+import { nodeKeyOf } from '../../daemon/node-keys.ts';
 import { maxNbdClients } from '../../daemon/open-files.ts';
 import type { StoreRole } from '../../daemon/open-store.ts';
 import { openPeerPids } from '../../daemon/peer-pids.ts';
@@ -149,9 +150,10 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   becomeDaemonProcess(log);
   const takeovers = new Turns();
   const home = await pinNodeDirectory(config);
+  const opening = openAsSuccessor(config, storeExists, log, storeRole(takeovers, home));
   const [store, identity] = await Promise.all([
-    openAsSuccessor(config, storeExists, log, storeRole(takeovers, home)),
-    loadOrCreateIdentity(config.identityFile),
+    opening,
+    loadOrCreateIdentity(config.identityFile, async () => nodeKeyOf(await opening)),
   ]).catch(async (error: unknown) => {
     await home.close();
     throw error;

@@ -8,7 +8,7 @@ import type { DataMethods } from '../../cluster/protocol.ts';
 import { type JobContext, jobServer } from '../../daemon/job/serve.ts';
 import { Registry, type StoredEntry } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
-import { localBasesOf } from '../registry-backup/base.ts';
+import { localBasesOf } from '../registry-backup/local-bases.ts';
 import { readCopies } from '../registry-backups.ts';
 import { computePlan } from './adoption.ts';
 import { ADOPTION_JOB, type AdoptionParentMethods, BATCH_ITEMS } from './methods.ts';
@@ -27,7 +27,13 @@ export const serveAdoption = jobServer(ADOPTION_JOB, async ({ config }, job) => 
   const request: Caller<DataMethods> = (name, parameters) =>
     job.request('callDataProcess', { name, parameters }) as Promise<never>;
   const plan = await computePlan(
-    { clusterId: config.clusterId, registry, clock: job.clock, request, localBases: localBasesOf(config) },
+    {
+      clusterId: config.clusterId,
+      registry,
+      clock: job.clock,
+      request,
+      localBases: localBasesOf(config, store.keys?.master.deriveNodeKey()),
+    },
     parts,
   );
   for (const [list, value] of Object.entries(plan)) {

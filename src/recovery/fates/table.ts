@@ -151,7 +151,7 @@ export const FATES = {
     ...same('scheduleId', 'name', 'labels', 'all', 'groupBy', 'cron', 'timeZone'),
     ...same('keep', 'keepDaily', 'keepWeekly', 'keepMonthly', 'keepRemovedDays'),
     ...same('parallel', 'bytesPerSecond', 'chunkBytes', 'verifyDays'),
-    target: same('location', 'id', 'encrypted'),
+    target: same('location', 'id', 'encrypted', 'allowPlain'),
     // A restored schedule is also paused until the confirmation of the restore.
     paused: 'same',
     // The lost history may have extended the retention. A site restore turns the suspension into a pause.
@@ -183,7 +183,7 @@ export const FATES = {
   // If the lost history has promoted it, its volumes are adopted as ordinary ones, and no promotion replaces them.
   standby: ['keep', 'ignore', 'omit', {
     ...same('standbyId', 'schedule', 'clusterId', 'createdAt'),
-    ...same('newestRun', 'isWaiting', 'wantedPass', 'finishedPass', 'bytesPerSecond'),
+    ...same('newestRun', 'isWaiting', 'wantedPass', 'finishedPass', 'bytesPerSecond', 'exposesSource'),
     // The next pass replaces it.
     backlog: {
       ...same('moreGroups', 'updatedPass'),
@@ -193,7 +193,7 @@ export const FATES = {
         problem: error,
       },
     },
-    target: same('location', 'id', 'encrypted'),
+    target: same('location', 'id', 'encrypted', 'allowPlain'),
     applied: same('run', 'startedAt', 'appliedAt', 'allowedLagMs'),
     problem: error,
     promotion: same('promotedAt', 'isRecorded', 'earlierIds'),

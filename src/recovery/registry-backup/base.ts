@@ -4,7 +4,7 @@
  * base, and applies only the changes from a newer one. If the store is full, the base stays on the recovered node.
  */
 import { ArchipelagoError, type Log } from '../../base/index.ts';
-import { type BackupParts, localBackupParts } from '../../blocker/index.ts';
+import type { BackupParts } from '../../blocker/index.ts';
 import type { RegistryBackupPart } from '../../cluster/recovery-messages.ts';
 import type { Registry } from '../../registry/index.ts';
 import { readCopies, removeSets } from '../registry-backups.ts';
@@ -43,11 +43,6 @@ export function findBackupsBefore(
   const { backups, problems } = findBackups(parts, clusterId);
   const ofLeaders = findBackups(withoutBases(parts, incarnation), clusterId);
   return { backups, problems: [...new Set([...problems, ...ofLeaders.problems])] };
-}
-
-/** The bases for which the store had no space. */
-export function localBasesOf({ dataDirectory }: { readonly dataDirectory: string }): BackupParts {
-  return localBackupParts(dataDirectory, 'recovery-bases');
 }
 
 /** Removes the bases of the incarnations up to `adopted`, whose adoption has ended. */

@@ -223,20 +223,34 @@ export const membershipCommands = {
   /**
    * Raises the feature level once all members support it. There is no downgrade afterwards. The command's version byte
    * is the new level, so an older program that reads it reports the right error. From level 8, the volumes in
-   * `manyWriters` get that setting in the same step, so that none of their clients is refused in between.
+   * `manyWriters` get that setting in the same step, so that none of their clients is refused in between. The same
+   * holds for the plain targets of the schedules in `plainSchedules`, and their runs.
    */
   raiseLevel: command(
-    { level: z.int().min(FIRST_LEVEL + 1), manyWriters: z.array(volumeId).optional() },
+    {
+      level: z.int().min(FIRST_LEVEL + 1),
+      manyWriters: z.array(volumeId).optional(),
+      plainSchedules: z.array(z.string()).optional(),
+    },
     counter,
-    (state, { level, manyWriters = [] }) => {
+    (state, { level, manyWriters = [], plainSchedules = [] }) => {
       checkRaise(state, level);
-      const exempt = () => allowManyWriters(state, manyWriters);
+      const exempt = () => {
+        allowManyWriters(state, manyWriters);
+        allowPlainTargets(state, plainSchedules);
+      };
       if (level > state.level) return state.raiseLevel(level, exempt);
       exempt();
       return state.level;
     },
   ),
 };
+
+function allowPlainTargets(state: State, scheduleIds: readonly string[]): void {
+  for (const schedule of scheduleIds.map((id) => state.schedules.get(id)))
+    if (schedule?.target && !schedule.target.encrypted)
+      state.putSchedule({ ...schedule, target: { ...schedule.target, allowPlain: true } });
+}
 
 /** Throws if any member, running or not, does not support the level. */
 export function checkRaise(state: State, level: number): void {

@@ -11,6 +11,8 @@ export const scheduleTarget = z.strictObject({
   id: z.string(),
   /** Runs must refuse a plain target, even one with this id. */
   encrypted: flag,
+  /** Level 8: the operator accepts that an encrypted cluster's data becomes plain here, or in the standby's store. */
+  allowPlain: flag,
 });
 
 const basics = {

@@ -5,7 +5,7 @@
  */
 
 import { z } from 'zod';
-import { PAST_FEATURES, type VolumeId } from '../../base/index.ts';
+import { FEATURES, PAST_FEATURES, type VolumeId } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
@@ -127,6 +127,19 @@ export const standbyCommands = {
       return null;
     },
     PAST_FEATURES.standbyProgress,
+  ),
+
+  /** Records that a plain store follows an encrypted one or, with `allowPlain`, that the operator accepts that. */
+  markStandbySource: command(
+    { standbyId, allowPlain: z.boolean() },
+    z.null(),
+    (state, { standbyId, allowPlain }) => {
+      const standby = standbyOf(state, standbyId);
+      const target = { ...standby.target, allowPlain: true } as const;
+      state.putStandby(allowPlain ? { ...standby, target } : { ...standby, exposesSource: true });
+      return null;
+    },
+    FEATURES.plainTargetConsent,
   ),
 
   /** Makes a hidden snapshot the only partial replica of its volume, so that it outlasts its session. */

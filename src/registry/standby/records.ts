@@ -65,6 +65,8 @@ export const standbyRecord = standbyDefinition.extend({
       earlierIds: z.array(z.string()),
     })
     .nullable(),
+  /** Level 8: the store is plain, and the runs of an encrypted cluster have appeared since the standby began. */
+  exposesSource: z.literal(true).optional(),
   /** The bandwidth limit. */
   bytesPerSecond: counter.optional(),
   /** As of the last pass before the promotion. */

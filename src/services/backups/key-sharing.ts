@@ -8,6 +8,7 @@ import { isSameLocation } from '../../backup/target/location.ts';
 import type { PinnedDirectory } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { MasterKey } from '../../crypto/master-key.ts';
+import type { NodeKeys } from '../../daemon/node-keys.ts';
 import { Keyring } from './keyring.ts';
 import type { TargetReference } from './methods.ts';
 
@@ -18,10 +19,15 @@ export class KeySharing {
   private readonly cluster: ClusterAccess;
   private readonly home: PinnedDirectory | undefined;
 
-  constructor(cluster: ClusterAccess, dataDirectory: string, home?: PinnedDirectory) {
+  constructor(
+    cluster: ClusterAccess,
+    dataDirectory: string,
+    { home, keys }: { home?: PinnedDirectory; keys?: NodeKeys },
+  ) {
     this.cluster = cluster;
     this.home = home;
-    this.keyring = new Keyring(join(dataDirectory, KEYS_DIRECTORY), home);
+    const sealingKey = async () => (keys?.sealsAt(cluster.registry.level) ? keys.nodeKey() : undefined);
+    this.keyring = new Keyring(join(dataDirectory, KEYS_DIRECTORY), sealingKey, home);
   }
 
   /** Responds to another member. */

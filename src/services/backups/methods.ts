@@ -26,6 +26,8 @@ export interface BackupNode {
   readonly adminSocket: string;
   readonly credentialsFile: string;
   readonly keysDirectory: string;
+  /** The exported key of the node's sealed files. It must be neither stored nor logged. */
+  readonly sealingKey?: string | undefined;
 }
 
 export interface TargetCall {
@@ -36,6 +38,8 @@ export interface TargetCall {
 export interface Preparation {
   /** The volumes to back up. Without them, the location is not compared with the cluster's records of it. */
   readonly volumes?: VolumeSelection;
+  /** With `volumes`, accepts a plain target although the store is encrypted. */
+  readonly allowPlain?: boolean | undefined;
   readonly mustExist?: boolean;
   /** A standby can follow a target that refuses its pins. */
   readonly mayBeFull?: boolean;

@@ -10,6 +10,7 @@ import type { TransportOptions } from '../../backup/target/transport.ts';
 import { targetWarnings } from '../../backup/target-warnings.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { parseKey } from '../../crypto/key-file.ts';
+import { MasterKey } from '../../crypto/master-key.ts';
 import { Keyring } from './keyring.ts';
 import { KnownSlots } from './known-slots.ts';
 import type { Preparation, PreparedTarget, TargetCall } from './methods.ts';
@@ -23,9 +24,11 @@ export async function withNodeTarget<Result>(
   const { clock, signal } = options;
   const { location, access, encrypted, key } = call.target;
   try {
+    const keyring = keyringOf(call);
     const keys = {
       key: key === undefined ? undefined : parseKey(Buffer.from(key, 'base64'), 'the key'),
-      keyring: () => new Keyring(call.node.keysDirectory).readAll(),
+      readKeyFile: (path: string) => keyring.read(path),
+      keyring: () => keyring.readAll(),
       mustBeEncrypted: encrypted,
       knownSlots: new KnownSlots(call.node.keysDirectory).list,
     };
@@ -38,6 +41,10 @@ export async function withNodeTarget<Result>(
   } catch (error) {
     throw explainFailure(error, call);
   }
+}
+
+function keyringOf({ node: { keysDirectory, sealingKey = '' } }: TargetCall): Keyring {
+  return new Keyring(keysDirectory, async () => MasterKey.parse(Buffer.from(sealingKey)) ?? undefined);
 }
 
 async function rememberSlots({ node }: TargetCall, { identity }: Target): Promise<void> {
@@ -54,7 +61,9 @@ export async function prepareNodeTarget(
     throw new ArchipelagoError('not-found', `there is no backup target at ${target.name}`, {
       hint: 'check that its file system is mounted; to start a new target there, run `archipelago backup init`',
     });
-  const id = await (call.volumes ? prepareForBackup(context, call.volumes) : target.identity.initialize());
+  const id = await (call.volumes
+    ? prepareForBackup(context, call.volumes, call.allowPlain)
+    : target.identity.initialize());
   const lackOfSpace = await probeTarget(target).then(
     () => [],
     (error: unknown) => {
@@ -64,7 +73,7 @@ export async function prepareNodeTarget(
   );
   await rememberSlots(call, target);
   const { master, defects, keyWarnings } = target.identity;
-  if (master !== null) await new Keyring(call.node.keysDirectory).add(master);
+  if (master !== null) await keyringOf(call).add(master);
   const warnings =
     call.target.id === undefined
       ? [...(await targetWarnings(context)), ...(await noncurrentVersionWarnings(target))]

@@ -9,6 +9,7 @@ import type { NodeConfig } from '../../daemon/config.ts';
 import { nodeJobOptions } from '../../daemon/job/fork.ts';
 import type { JobKind } from '../../daemon/job/protocol.ts';
 import type { JobOptions, RunJob } from '../../daemon/job/run.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import type { MethodTable } from '../../rpc/index.ts';
 import type { KeySharing } from './key-sharing.ts';
 import {
@@ -36,19 +37,21 @@ type Control = Pick<JobControl, 'signal'> & Partial<Pick<JobControl, 'progress'>
 
 export class BackupProcesses {
   readonly node: BackupNode;
+  readonly isStoreEncrypted: boolean;
   private readonly clock: Clock;
   private readonly runJob: RunJob;
   readonly keys: KeySharing;
   /** The limits on jobs and requests bound the waiting operations. */
   private readonly slots = { query: new Semaphore(MAX_PROCESSES), transfer: new Semaphore(MAX_PROCESSES) };
 
-  constructor({ name, http, dataDirectory }: NodeConfig, clock: Clock, runJob: RunJob, keys: KeySharing) {
+  constructor({ name, http, dataDirectory, store }: NodeConfig, clock: Clock, runJob: RunJob, keys: KeySharing) {
     this.node = {
       name,
       adminSocket: http.socket,
       credentialsFile: join(dataDirectory, CREDENTIALS_FILE),
       keysDirectory: keys.keyring.directory,
     };
+    this.isStoreEncrypted = keyFileOf(store) !== undefined;
     this.keys = keys;
     this.clock = clock;
     this.runJob = runJob;
@@ -82,16 +85,20 @@ export class BackupProcesses {
     request: NoInfer<Omit<Job, 'call'> & { call: Omit<Job['call'], 'node'> & Pick<TargetCall, 'target'> }>,
     options: NoInfer<Pick<JobOptions<Parent>, 'handlers' | 'signal' | 'stallMs'>>,
   ): Promise<Output> {
-    const { node, clock } = this;
+    const { clock } = this;
+    const { keyring } = this.keys;
+    const node = { ...this.node, sealingKey: (await keyring.sealingKey())?.export().toString() };
     const call: TargetCall = { ...request.call, node, target: await this.keys.resolve(request.call.target) };
     const hasFile = lstatSync(node.credentialsFile, { throwIfNoEntry: false }) !== undefined;
-    return this.runJob(kind, { ...request, call } as Job, {
+    const running = this.runJob(kind, { ...request, call } as Job, {
       ...options,
       clock,
       stalled: () => this.stalled(options.stallMs),
       graceMs: ABORT_GRACE_MS,
       forkOptions: nodeJobOptions(hasFile ? { AWS_SHARED_CREDENTIALS_FILE: node.credentialsFile } : {}),
     });
+    // The level may rise while the job stores a key.
+    return this.isStoreEncrypted && node.sealingKey === undefined ? running.finally(() => keyring.sealAll()) : running;
   }
 
   stalled(stallMs: number): ArchipelagoError {

@@ -18,6 +18,7 @@ import {
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { rescueExportName } from '../../gateway/nbd/export-names.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
 import { isBackupSnapshot, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
@@ -184,6 +185,7 @@ class BackupSessions {
       uri: uriOf(snapshot),
       snapshot: identityOf(snapshot),
       ...(snapshot.restoredFrom !== undefined && { isRestoredSnapshot: true as const }),
+      ...(keyFileOf(config.store) !== undefined && { encryptedSource: true as const }),
       usesLayers: true,
       bases: bases.map(describeBase),
       relatives: relatives.map(describeBase),

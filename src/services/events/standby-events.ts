@@ -18,6 +18,7 @@ export const STANDBY_EVENTS = {
   reportBacklog: null,
   limitStandby: null,
   checkpointReplica: null,
+  markStandbySource: null,
   recordReplica: null,
   recordLineage: null,
   publishReplicas: null,

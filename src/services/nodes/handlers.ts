@@ -6,6 +6,7 @@ import { removalWarning } from '../../api/voters.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Invitations } from '../../cluster/membership/invitations.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import type { NodeKeys } from '../../daemon/node-keys.ts';
 import { keyFileOf } from '../../daemon/store-key.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import { summarize } from '../volumes/summary.ts';
@@ -19,22 +20,24 @@ export interface ClusterOptions extends ClusterStatusOptions {
   readonly invitations: Invitations;
   readonly members: MemberOperations;
   readonly diagnostics: Diagnostics;
+  readonly keys?: NodeKeys | undefined;
 }
 
 export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions) {
   const { registry, clock } = cluster;
   const { config, raft, invitations, members, diagnostics } = options;
+  const isEncrypted = () => keyFileOf(config.store) !== undefined;
   return {
     clusterSummary: () => summarize(registry),
     identity: async () => ({
       name: cluster.node,
       clusterId: config.clusterId,
-      ...(keyFileOf(config.store) !== undefined && { storeEncrypted: true }),
+      ...(isEncrypted() && { storeEncrypted: true }),
     }),
     diagnostics: () => diagnostics.view(),
     async backup() {
       await cluster.barrier();
-      return backupOf({ clusterId: config.clusterId, registry, raft, clock });
+      return backupOf({ clusterId: config.clusterId, registry, raft, clock, keys: options.keys });
     },
     ...hostHandlers(cluster),
     ...drainHandlers(cluster),
@@ -44,9 +47,9 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       return { ...(await members.remove(node, query)), ...(warning !== null && { warnings: [warning] }) };
     },
     transferLeader: ({ body }) => members.transferLeader(body.to),
-    upgradePlan: () => planUpgrade(cluster),
+    upgradePlan: () => planUpgrade(cluster, isEncrypted()),
     async finishUpgrade({ body }) {
-      const { level, manyWriters, warnings } = await finishUpgrade(cluster, members, body.manyWriters);
+      const { level, manyWriters, warnings } = await finishUpgrade(cluster, members, body, isEncrypted());
       warnings.push(...unprotectedPortWarnings(await diagnostics.view()));
       return { level, ...(manyWriters.length > 0 && { manyWriters }), ...(warnings.length > 0 && { warnings }) };
     },

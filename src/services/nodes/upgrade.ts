@@ -3,26 +3,29 @@
  * raises the level also exempts the volumes that have several writers at that time.
  */
 import type { Output } from '../../api/admin.ts';
-import { ArchipelagoError, FEATURES, supports, type VolumeId } from '../../base/index.ts';
+import type { Input } from '../../api/handlers.ts';
+import { ArchipelagoError, FEATURES, shortList, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
-import { LATEST_LEVEL, supportsLevel, type VolumeRecord } from '../../registry/index.ts';
+import { LATEST_LEVEL, type Schedule, supportsLevel, type VolumeRecord } from '../../registry/index.ts';
+import { lacksConsent } from '../schedules/plain-targets.ts';
 
 /** So many ids fit into one registry command. */
 const MAX_IDS_AT_RAISE = 3000;
 const SURVEY_TIMEOUT_MS = 5000;
 
 /** Needs no quorum. */
-export async function planUpgrade(cluster: ClusterAccess): Promise<Output<'upgradePlan'>> {
+export async function planUpgrade(cluster: ClusterAccess, isEncrypted: boolean): Promise<Output<'upgradePlan'>> {
   const { records, uncountedNodes } = await findSharedVolumes(cluster);
-  return { manyWriters: listOf(records), uncountedNodes };
+  const plainSchedules = findPlainSchedules(cluster, isEncrypted).map(({ name }) => name);
+  return { manyWriters: listOf(records), uncountedNodes, ...(plainSchedules.length > 0 && { plainSchedules }) };
 }
 
-/** `names` are the volumes that the operator exempts. */
 export async function finishUpgrade(
   cluster: ClusterAccess,
   members: Pick<MemberOperations, 'finishUpgrade'>,
-  names: readonly string[],
+  { manyWriters: names, allowPlain }: Input<'finishUpgrade'>['body'],
+  isEncrypted: boolean,
 ) {
   const { registry } = cluster;
   const named: VolumeRecord[] = [];
@@ -48,11 +51,31 @@ export async function finishUpgrade(
         hint: 'stop the clients of some, and run `archipelago volume writers NAME many` for those afterwards',
       },
     );
-  const { level } = await members.finishUpgrade(ids);
+  if (isEncrypted) await cluster.barrier();
+  const plain = findPlainSchedules(cluster, isEncrypted);
+  if (plain.length > 0 && !allowPlain) throw undecidedTargets(plain);
+  const { level } = await members.finishUpgrade(
+    ids,
+    plain.map(({ scheduleId }) => scheduleId),
+  );
   const warnings = uncountedNodes.map(
     (node) => `node ${node} is down, so its writers were not counted; check the volumes that it shares with others`,
   );
   return { level, manyWriters, warnings };
+}
+
+function findPlainSchedules({ registry }: ClusterAccess, isEncrypted: boolean): Schedule[] {
+  if (!isEncrypted || supports(registry.level, 'plainTargetConsent')) return [];
+  return [...registry.schedules.values()].filter(lacksConsent).sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+function undecidedTargets(schedules: readonly Schedule[]): ArchipelagoError {
+  const names = shortList(schedules.map(({ name }) => `'${name}'`));
+  return new ArchipelagoError('conflict', `the store is encrypted, but these schedules have plain targets: ${names}`, {
+    hint:
+      'the level is unchanged; run `archipelago schedule update NAME --to NEW_TARGET --key-file FILE` for each, ' +
+      'or keep their targets with `archipelago cluster upgrade --finish --allow-plain`',
+  });
 }
 
 async function findVolume(cluster: ClusterAccess, name: string): Promise<VolumeRecord> {

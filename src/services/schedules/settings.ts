@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Input } from '../../api/handlers.ts';
 import { isSameLocation } from '../../backup/target/location.ts';
-import { ArchipelagoError, refusePaddedLabels } from '../../base/index.ts';
+import { ArchipelagoError, refusePaddedLabels, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   checkNewSchedule,
@@ -36,7 +36,7 @@ export async function createSchedule(
   body: Creation,
   signal: AbortSignal,
 ): Promise<Change> {
-  const { name, labels = {}, cron, paused, key, target: location, ...settings } = body;
+  const { name, labels = {}, cron, paused, key, allowPlain, target: location, ...settings } = body;
   await cluster.barrier();
   checkRequest(cluster, body);
   refusePaddedLabels(labels);
@@ -53,9 +53,10 @@ export async function createSchedule(
   };
   // An invalid request must not initialize a target.
   checkNewSchedule(cluster.registry.schedules, definition);
-  const request = reference && { target: { ...reference, key }, volumes: volumeIdsOf(cluster, definition) };
+  const request = reference && { target: { ...reference, key }, volumes: volumeIdsOf(cluster, definition), allowPlain };
   const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;
-  const schedule = await cluster.propose({ type: 'createSchedule', schedule: { ...definition, target } });
+  const accepted = { ...definition, target: withConsent(cluster, options, target, allowPlain) };
+  const schedule = await cluster.propose({ type: 'createSchedule', schedule: accepted });
   return { schedule, ...report };
 }
 
@@ -73,7 +74,10 @@ export async function updateSchedule(
   const change = (set: ScheduleSettings) => cluster.propose({ type: 'changeSchedule', scheduleId, set, clear });
   const previous = current.target;
   if (location === undefined) {
-    if (key === undefined) return { schedule: await change(set), uncheckedNodes: [] };
+    if (key === undefined) {
+      const target = withConsent(cluster, options, previous, allowPlain);
+      return { schedule: await change(target === previous ? set : { ...set, target }), uncheckedNodes: [] };
+    }
     if (previous === null) throw keyWithoutTarget();
     const { target: _, ...report } = await prepareTarget(cluster, options, { target: { ...previous, key } }, signal);
     return { schedule: Object.keys(settings).length === 0 ? current : await change(set), ...report };
@@ -87,7 +91,20 @@ export async function updateSchedule(
     mustExist: previous !== null && isSameLocation(previous.location, reference.location),
   };
   const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;
-  return { schedule: await change({ ...set, target }), ...report, notes: describeChange(previous, target) };
+  const schedule = await change({ ...set, target: withConsent(cluster, options, target, allowPlain) });
+  return { schedule, ...report, notes: describeChange(previous, target) };
+}
+
+/** Records --allow-plain where it matters. Below level 8, the end of the upgrade asks for it again. */
+function withConsent(
+  { registry }: ClusterAccess,
+  { backupProcesses }: ScheduleOptions,
+  target: ScheduleTarget | null,
+  allowPlain: boolean | undefined,
+): ScheduleTarget | null {
+  if (!allowPlain || target === null || target.encrypted) return target;
+  const isNeeded = backupProcesses.isStoreEncrypted && supports(registry.level, 'plainTargetConsent');
+  return isNeeded ? { ...target, allowPlain } : target;
 }
 
 function checkRequest({ clock }: ClusterAccess, body: Update): void {

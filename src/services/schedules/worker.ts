@@ -10,6 +10,7 @@ import type { RegistryChange, RunOutcome, Schedule } from '../../registry/index.
 import { Background } from './backups/background.ts';
 import { runBackups } from './backups/run.ts';
 import { dueMs } from './cron.ts';
+import { refusePlainRun } from './plain-targets.ts';
 import { supersededError } from './promotions.ts';
 import { repeatMs, repeatRun } from './repeat.ts';
 import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, scheduleRemoved, targetChanged } from './run.ts';
@@ -22,6 +23,8 @@ const RETRY_MS = 500;
 const OUTAGE_MS = 10_000;
 
 export interface ScheduleWorkerOptions {
+  /** Whether the store is encrypted. */
+  readonly isEncrypted?: boolean;
   readonly cluster: ClusterAccess;
   readonly jobs: Pick<JobTable, 'add'>;
   readonly raft: () => Pick<RaftNode, 'status'>;
@@ -156,6 +159,7 @@ export class ScheduleWorker implements LeaderWorker {
     try {
       tenure?.admitRun();
       if (isPausedBackup(schedule)) throw schedulePaused(schedule);
+      refusePlainRun(schedule, this.options.isEncrypted === true, cluster.registry.level);
       job.signal.throwIfAborted();
       if (target === null) await runSnapshots(run);
       else await runBackups(run, this.backgroundOf(schedule), this.options.raft().status().term);

@@ -4,6 +4,7 @@ import { MAX_SITE_BATCH, type SiteState } from '../../api/backups/site-state.ts'
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ACCOUNT_LABEL, ArchipelagoError, collect, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import { findKey, type IndexCaller, s3KeysOf, storedAccounts, type UserKey } from '../../objects/control-process.ts';
 import {
   isBlocked,
@@ -37,6 +38,7 @@ export function descriptionHandlers(cluster: ClusterAccess, { config, files }: A
         at: cluster.now(),
         nextVolumeId: registry.nextVolumeId,
         level: registry.level,
+        ...(keyFileOf(config.store) !== undefined && { encryptedSource: true as const }),
         accounts: names
           .flatMap((name) => registry.account(name) ?? [])
           .map(({ name, accountId }) => ({ name, accountId })),

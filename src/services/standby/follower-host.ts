@@ -31,6 +31,7 @@ import type { Caller, Handlers } from '../../rpc/index.ts';
 import type { ChangeSignal } from '../../volume/index.ts';
 import { recordLineage } from '../backups/lineage.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
+import { admitEncryptedSource } from './encrypted-source.ts';
 import { noticeMarks } from './failback.ts';
 import {
   type PassReport,
@@ -145,6 +146,9 @@ export class FollowerHost {
       propose: (command) => cluster.propose(fitToLevel(command, cluster.registry.level)).then(progressed),
       findRelatives: (query) => findRelatives(cluster, clusterId, query),
       recordLineage: ({ id, lineage }) => recordLineage(cluster, id, lineage),
+      admitEncryptedSource: async () => {
+        if (!this.options.backupProcesses.isStoreEncrypted) await admitEncryptedSource(cluster, this.standby);
+      },
       findSuccessors: () => findSuccessors(cluster.registry, this.standby),
       noticePromotions: ({ marks }) => noticeMarks(cluster, { clusterId, targetId: this.standby.target.id, marks }),
       progressed,

@@ -11,12 +11,14 @@ import {
   pause,
   refusePaddedSuffix,
   retryUntil,
+  supports,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import { prepareTarget, type ScheduleOptions } from '../schedules/targets.ts';
 import { cleanupHandlers } from './cleanup/handlers.ts';
+import { refusalToFollow } from './encrypted-source.ts';
 import { noticeOtherTargets } from './failback.ts';
 import { type PromotionOptions, promote, requireStandby } from './promotion.ts';
 import { chooseCluster } from './source.ts';
@@ -65,7 +67,7 @@ async function follow(
   body: Input<'followStandby'>['body'],
   signal: AbortSignal,
 ) {
-  const { schedule, key, cluster: wanted } = body;
+  const { schedule, key, cluster: wanted, allowPlain = false } = body;
   await cluster.barrier();
   const request = { target: { ...targetAt(body.target), key }, mustExist: true, mayBeFull: true };
   const { target, uncheckedNodes, warnings } = await prepareTarget(cluster, options, request, signal);
@@ -74,8 +76,17 @@ async function follow(
   const present = cluster.registry.standby;
   const isSame =
     present?.target.location === target.location && present.target.id === target.id && present.schedule === schedule;
-  if (isSame && present.promotion === null && (present.clusterId ?? '').startsWith(wanted ?? '')) return warnings;
+  const isPlain = !options.backupProcesses.isStoreEncrypted;
+  const recordsConsent = isPlain && allowPlain && supports(cluster.registry.level, 'plainTargetConsent');
+  // Below level 8, the consent takes effect only through the choice of a source.
+  const mustChoose = allowPlain && !recordsConsent && present?.clusterId === null;
+  if (isSame && !mustChoose && present.promotion === null && (present.clusterId ?? '').startsWith(wanted ?? '')) {
+    if (recordsConsent) await cluster.propose({ type: 'markStandbySource', standbyId: present.standbyId, allowPlain });
+    return warnings;
+  }
   const clusterId = chooseCluster(runs, schedule, options.config.clusterId, wanted);
+  if (isPlain && !allowPlain && runs.some((run) => run.encryptedSource && run.clusterId === clusterId))
+    throw refusalToFollow();
   if (clusterId === null) {
     const names = new Set(
       runs.flatMap((run) => (run.clusterId === options.config.clusterId ? [] : (run.schedule?.name ?? []))),
@@ -87,7 +98,13 @@ async function follow(
       throw new ArchipelagoError('not-found', lack + others, { hint: 'see `archipelago backup runs`' });
     warnings.push(`${lack} yet${others}`);
   }
-  const standby = { standbyId: randomBytes(8).toString('hex'), target, schedule, clusterId, createdAt: cluster.now() };
+  const standby = {
+    standbyId: randomBytes(8).toString('hex'),
+    target: recordsConsent ? { ...target, allowPlain } : target,
+    schedule,
+    clusterId,
+    createdAt: cluster.now(),
+  };
   // Nothing is lost with a standby that has never found a run, as after a typing error.
   if (present?.clusterId === null && present.promotion === null)
     await cluster.propose({ type: 'stopStandby', standbyId: present.standbyId, removesReplicas: false });

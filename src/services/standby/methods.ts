@@ -88,6 +88,8 @@ const STANDBY_PARENT = {
   measureStore: jobMethod<None, number | null>(),
   findRelatives: jobMethod<RelativeQuery, Relative[]>(),
   recordLineage: jobMethod<{ id: VolumeId; lineage: Lineage }>(),
+  /** Fails if the standby must not begin to follow an encrypted cluster. */
+  admitEncryptedSource: jobMethod<None>(),
   findSuccessors: jobMethod<None, Record<string, Successor[]>>(),
   noticePromotions: jobMethod<{ marks: readonly PromotionMark[] }>(),
   progressed: jobMethod<None>(),

@@ -44,6 +44,7 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
     lagSeconds: lagMs === null || promotion !== null ? null : Math.round(lagMs / 1000),
     lagging: promotion === null && (applied === null || lagMs! > applied.allowedLagMs),
     bytesPerSecond: standby.bytesPerSecond ?? null,
+    ...(standby.exposesSource && !target.allowPlain && { exposesSource: true }),
     ...(promotion === null && { behind: behindOf(registry, standby, wallMs) }),
     promotion: promotion && {
       promotedAt: promotion.promotedAt,

@@ -230,6 +230,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ],
   ['warning standby-failing', 'the disk has failed', standby({ problem: ERROR })],
   ['warning standby-lagging', day(-1), standby({ lagging: true })],
+  ['warning standby-unencrypted', 'in a plain store', standby({ exposesSource: true })],
   ['warning standby-name-conflict', 'volume db', { standbyConflicts: [{ name: 'db' }] }],
   ['warning replaced-volume-in-use', 'volume db-old has', { replacedInUse: [{ name: 'db-old' }] }],
   ['warning promotion-unfinished', 'no record', promoted({ recorded: false })],

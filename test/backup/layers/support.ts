@@ -106,6 +106,7 @@ export function startSite(sizeBytes: number) {
   let session: Session;
   let bases: Session['bases'] = [];
   const routes: Record<string, (input: never) => unknown> = {
+    identity: () => ({}),
     snapshotDamage: ({ name }: { name: string }) => damage.get(name) ?? NO_DAMAGE,
     listVolumes: () => [],
     listSchedules: () => [],

@@ -18,9 +18,8 @@ import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { s3Account } from '../support/s3.ts';
 
-const cluster = shareCluster({ nodes: 1 });
+const cluster = shareCluster({ nodes: 1, isEncrypted: false });
 const start = () => backupsAt(cluster().admin('n1'));
-const targetWarnings = () => (cluster().isEncrypted ? [expect.stringContaining('the store is encrypted')] : []);
 
 daemonTest('reads only the changes, across trims, resizes, a revert and a rename', async () => {
   const { api, fill, write, withDisk, roundTrip, snapshots } = start();
@@ -29,7 +28,7 @@ daemonTest('reads only the changes, across trims, resizes, a revert and a rename
   const incremental = async () => expect(await roundTrip(name)).toMatchObject({ base: expect.any(String) });
   await fill(name);
   const first = await roundTrip(name);
-  expect(first).toMatchObject({ base: null, dataBytes: 6 * MIB, warnings: targetWarnings() });
+  expect(first).toMatchObject({ base: null, dataBytes: 6 * MIB, warnings: [] });
   expect(await roundTrip(name)).toMatchObject({ base: first.id, readBytes: 0 });
   await api('snapshotVolume', { name, body: { name: 'a@early' } });
   await write(name, MIB + 512, 4096);
@@ -79,7 +78,7 @@ daemonTest('reads everything unless the base and its manifest exist and match', 
     id = await full();
   }
   await context.target.write(`manifests/${id}`, Buffer.from('damaged'));
-  const warnings = [...targetWarnings(), expect.stringContaining(id)];
+  const warnings = [expect.stringContaining(id)];
   expect(await roundTrip('b')).toMatchObject({ base: null, warnings });
   expect(await createBackup({ volume: 'b', full: true }, context)).toMatchObject({ readBytes: 6 * MIB });
   expect(await snapshots('b')).toHaveLength(1);

@@ -136,17 +136,20 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     expect(slots.map(({ nodes }) => nodes).sort()).toEqual([[], ['n1', 'n2']]);
   });
 
-  it('come with warnings of their loss, of weak and exposed keys, and of plain backup targets', async () => {
+  it('come with warnings of their loss, of exposed keys, and of plain backup targets', async () => {
     const cluster = await newCluster();
     const reader = startReader(cluster);
     const printed = await reader.type(
-      'echo 12345678 > store.key; archipelago up --nodes 1 --key-file store.key --detach',
+      'openssl rand -base64 32 > store.key; archipelago up --nodes 1 --key-file store.key --detach',
     );
-    for (const text of ['all data is lost', 'Backup targets are not encrypted', 'short or repetitive'])
-      expect(printed).toContain(text);
+    for (const text of ['all data is lost', 'Backup targets are not encrypted']) expect(printed).toContain(text);
     expect(await reader.type('archipelago backup init plain')).toContain('the store is encrypted, but the target');
     expect(await reader.type('archipelago backup init safe --key-file store.key')).not.toContain('store is encrypted');
-    await reader.type('archipelago schedule create nightly --cron "0 3 * * *" --all --to "$PWD/plain" --keep 1');
+    const plain = join(dirname(cluster.directory), 'plain');
+    const schedule = ['schedule', 'create', 'nightly', '--cron', '@yearly', '--all', '--to', plain, '--keep', '1'];
+    for (const command of [schedule, ['backup', 'create', 'first', '--to', plain]])
+      expect(await cluster.cli(command)).toMatchObject(refusal('the store is encrypted, but the target'));
+    await cluster.json(...schedule, '--allow-plain');
     chmodSync(cluster.keyFile, 0o644);
     rmSync(globSync(`${cluster.directory}/store/spare-keys/*`)[0]!);
     expect(await doctor(cluster)).toEqual(
@@ -169,6 +172,7 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
       [[''], '--key-file is empty'],
       [['missing.key'], 'does not exist'],
       [[writeKey(cluster, 'empty.key', '\n')], 'is empty'],
+      [[writeKey(cluster, 'weak.key', 'null\n')], 'short or repetitive'],
       [['/dev/null'], 'more than once'],
       [['/dev/stdin'], 'more than once'],
       [[file, '--store', 'memory'], 'has no --key-file'],

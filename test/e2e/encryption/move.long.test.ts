@@ -12,6 +12,7 @@ import { readSections, stepsOf } from '../support/guide.ts';
 import { Planted } from '../support/planted.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
 import type { CreatedUser } from '../support/s3.ts';
+import { runSchedule } from '../support/schedules.ts';
 import { newTarget, startSite } from '../support/site.ts';
 
 const GUIDE = readSections('docs/guides/moving-to-encryption.md');
@@ -106,6 +107,12 @@ daemonTest('moves volumes, objects and users to an encrypted cluster, and ends t
 
   await type('Replace the secrets');
   await expect.poll(() => acceptedBy(moved), { timeout: 30_000 }).toEqual([]);
+  // The restored schedule has no consent to its plain target.
+  await moved.api('resumeSchedule', { name: 'nightly' });
+  expect((await runSchedule(moved.api, 'nightly')).failures).toMatchObject([
+    { error: { message: expect.stringContaining('is plain') } },
+  ]);
+  await moved.api('pauseSchedule', { name: 'nightly' });
   await type('Resume the backups');
   expect(await moved.api('listSchedules')).toMatchObject([{ name: 'nightly', paused: false, lastRun: { ok: true } }]);
 

@@ -41,7 +41,7 @@ export function backupsAt(client: AdminClient, path = temporaryDirectory()) {
     },
     /** Backs a volume up, and checks that the backup restores to its content. */
     async roundTrip(volume: string) {
-      const backup = await createBackup({ volume }, context);
+      const backup = await createBackup({ allowPlain: true, volume }, context);
       await restoreBackup({ id: backup.id, name: backup.id }, context);
       expect(await hash(backup.id)).toBe(await hash(volume));
       return backup;

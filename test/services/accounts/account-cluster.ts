@@ -164,7 +164,7 @@ export async function newAccountCluster(
   const leader = { status: () => ({ leader: 'n1' }) as never };
   const credentials: TenantCredentials = new TenantCredentials(access, { raft: leader, files, addressIssuer });
   const handlers = adminHandlers(access, {
-    config: { objects: null, nbd: { socket: '/run/nbd.sock' } },
+    config: { objects: null, nbd: { socket: '/run/nbd.sock' }, store: { kind: 'memory' } },
     raft: leader,
     files,
     layOut: layouts.layOut.bind(layouts),

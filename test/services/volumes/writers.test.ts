@@ -93,8 +93,9 @@ describe('at level 7', () => {
       commit({ type: 'raiseLevel', level: 8, manyWriters });
       return { level: registry.level };
     });
-    const finish = (...names: string[]) => finishUpgrade(access, { finishUpgrade: raise }, names);
-    return { ...slow, raise, finish, plan: () => planUpgrade(access) };
+    const finish = (...names: string[]) =>
+      finishUpgrade(access, { finishUpgrade: raise }, { manyWriters: names }, false);
+    return { ...slow, raise, finish, plan: () => planUpgrade(access, false) };
   }
 
   it('an upgrade exempts the shared and the named volumes before any listener has the level', async () => {

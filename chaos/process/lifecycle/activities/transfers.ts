@@ -67,7 +67,8 @@ export const transferActivities: Activities = {
       const { site, prng } = operator;
       const target = join(site.cluster.directory, '..', `backups-${operator.name}`);
       await operator.awaitFault();
-      const { id } = await command(operator, volume, 'createBackup', { body: { volume: volume.name, target } });
+      const backup = { volume: volume.name, target, ...site.cluster.plainTarget };
+      const { id } = await command(operator, volume, 'createBackup', { body: backup });
       const subject = { name: operator.newName('v'), history: volume.history };
       const body = { target, id, name: subject.name };
       const view = await sendOnce(operator, subject, 'restoreBackup', { body }, operator.anyNode(), voided(operator));

@@ -30,6 +30,13 @@ function checkFollowing(summary: StandbySummary): RuleResults {
       message: `The standby cannot apply the runs of schedule ${schedule}. Cause: ${problem.message}.`,
       hint: `${sentenceOf(problem.hint ?? "find the cause in the leader's log")} The standby then continues by itself.`,
     },
+    summary.exposesSource === true && {
+      code: 'standby-unencrypted',
+      message: `The standby keeps the data of an encrypted cluster's schedule ${schedule} in a plain store.`,
+      hint:
+        'Replace it with a cluster that was created with --key-file, and erase this store. To accept it, repeat ' +
+        '`archipelago standby follow` with --allow-plain.',
+    },
     lagging && {
       code: 'standby-lagging',
       message:

@@ -9,13 +9,14 @@ import { parseChunkSize, sizeField } from '../options/sizes.ts';
 import { checkedName } from '../options/volume-names.ts';
 import { progressOption } from '../transfer/commands.ts';
 import { backUpSite, parseParallel } from './create-site.ts';
-import { bandwidthOption, type TargetFlags, targetOptions } from './options.ts';
+import { allowPlainTargetOption, bandwidthOption, type TargetFlags, targetOptions } from './options.ts';
 import { runOnTarget } from './runner.ts';
 
 interface CreateFlags extends TargetFlags {
   to: string;
   all?: true;
   full?: true;
+  allowPlain?: true;
   chunkSize?: string;
   parallel?: string;
 }
@@ -34,6 +35,7 @@ export const createCommand = (): LeafCommand<CreateFlags> => ({
     new Option('--parallel <count>', 'with --all: the volumes to back up at once (default: 4)'),
     new Option('--full', 'read all data; chunks that the target has are still not sent again'),
     new Option('--chunk-size <size>', 'a power of two from 64K to 64M (default: as last time, or 1M)'),
+    allowPlainTargetOption(),
     bandwidthOption(),
     progressOption(),
   ],
@@ -43,9 +45,9 @@ export const createCommand = (): LeafCommand<CreateFlags> => ({
     'backup create --all --to /mnt/backups --key-file backup.key',
   ],
   async run(call) {
-    const { all, full, chunkSize, parallel } = call.options;
+    const { all, full, chunkSize, parallel, allowPlain } = call.options;
     const [name] = call.args;
-    const options = { full, ...sizeField('chunkSize', chunkSize, parseChunkSize) };
+    const options = { full, allowPlain, ...sizeField('chunkSize', chunkSize, parseChunkSize) };
     if (all && name !== undefined) throw misuse('--all takes no volume');
     if (all) return backUpSite(call, { ...options, parallel: parseParallel(parallel) });
     if (name === undefined) throw misuse("missing required argument 'volume'");

@@ -1,5 +1,7 @@
 /** The options with which every backup command selects and accesses its target. */
 
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { Option } from 'commander';
 import type { TargetAccess } from '../../../api/backups/backups.ts';
 import type { AdminClient } from '../../../api/client/client.ts';
@@ -32,6 +34,12 @@ export const targetOptions = (flag: '--from' | '--to') => [
   keyFileOption(),
 ];
 
+export const allowPlainTargetOption = () =>
+  new Option('--allow-plain', 'accept a plain target, although the store is encrypted');
+
+export const allowPlainStoreOption = () =>
+  new Option('--allow-plain', "accept this cluster's plain store for the data of an encrypted cluster");
+
 export const bandwidthOption = () =>
   new Option('--bandwidth <size>', 'limit the bytes per second to and from the target, such as 20M');
 
@@ -55,6 +63,18 @@ export async function keyOf(keyFile: unknown): Promise<{ key?: string }> {
   if (typeof keyFile !== 'string') return {};
   const { loadKeyFile } = await import('../../../crypto/key-file.ts');
   return { key: (await loadKeyFile(keyFile)).content.toString('base64') };
+}
+
+/** A node gets only the content of a key file, so the command checks the place of a new target's key. */
+export async function checkKeyPlace(keyFile: unknown, target: string | null | undefined): Promise<void> {
+  const location = target == null ? null : parseLocation(target);
+  if (typeof keyFile !== 'string' || location?.kind !== 'directory') return;
+  const [{ refuseKeyInTarget }, { TARGET_FILE }] = await Promise.all([
+    import('../../../backup/target/key-place.ts'),
+    import('../../../backup/target/target-file.ts'),
+  ]);
+  if (existsSync(location.path) && !existsSync(join(location.path, TARGET_FILE)))
+    refuseKeyInTarget(keyFile, location.path);
 }
 
 /** Connects to a node. For one on this host, it makes the target's path absolute; a remote one refuses another. */

@@ -23,6 +23,7 @@ export interface SiteRestoreOptions extends FromOptions {
   versionId?: string;
   reuse?: string[];
   dryRun?: true;
+  allowPlain?: true;
   withAccess?: true;
   withRevokedAccess?: true;
   replaceOlder?: true;
@@ -62,7 +63,7 @@ export async function runSiteRestore(call: CommandContext<SiteRestoreOptions>): 
   const [path, newPath] = call.args.map(pathOf);
   const selection = { all, account, path, newPath, recursive, versionId, labels: label && parseLabels({ label }) };
   const source = { at: at === undefined ? undefined : parseTime(at, '--at'), run, cluster };
-  const access = { reuse, withAccess, withRevokedAccess };
+  const access = { reuse, withAccess, withRevokedAccess, allowPlain: call.options.allowPlain };
   const request = { ...selection, ...source, ...access, replaceOlder, dryRun, acceptLoss: iAcceptLoss };
   parseScope(request);
   const result = await runOnTarget(call, call.options.from, 'restoreSite', request, dryRun ? 'Planning' : 'Restoring');

@@ -9,7 +9,7 @@ import type { CommandContext, LeafCommand } from '../leaf.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
 import { progressOption } from '../transfer/commands.ts';
-import { asOfOption, bandwidthOption, EXAMPLE_ID, targetOptions } from './options.ts';
+import { allowPlainStoreOption, asOfOption, bandwidthOption, EXAMPLE_ID, targetOptions } from './options.ts';
 import { isSiteRestore, runSiteRestore, type SiteRestoreOptions, siteRestoreOptions } from './restore-site.ts';
 import { runOnTarget } from './runner.ts';
 
@@ -42,6 +42,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
       'restore damaged and missing chunks as zeros and list them; restore a backup of damaged data; ' +
         'salvage a damaged manifest; skip unreadable runs',
     ),
+    allowPlainStoreOption(),
     forceNameOption(),
     asOfOption(),
     bandwidthOption(),
@@ -73,8 +74,8 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
 const misuse = (message: string) =>
   new ArchipelagoError('invalid-argument', message, { hint: 'see `archipelago backup restore --help`' });
 
-function optionsOf({ options: { account, withSettings, withAccess, iAcceptLoss, force } }: Call) {
-  return { account, withSettings, withAccess, acceptLoss: iAcceptLoss, force };
+function optionsOf({ options: { account, withSettings, withAccess, iAcceptLoss, force, allowPlain } }: Call) {
+  return { account, withSettings, withAccess, acceptLoss: iAcceptLoss, force, allowPlain };
 }
 
 function restoreOne(call: Call): Promise<RestoredVolume> {

@@ -15,6 +15,7 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
       'The backup contains the names and sizes of volumes and snapshots, and the list of nodes, but no volume data. ' +
       'For that, use `backup create`. ' +
       'Keep the file private: it also has the token signing secret, the S3 secret and the hashes of user keys. ' +
+      'An encrypted cluster seals it, so that only a key of the store opens it. ' +
       'The file is replaced atomically; use - for standard output. The cluster keeps a more recent registry backup ' +
       'in the store, so the file is needed only if that one is damaged.',
     examples: [

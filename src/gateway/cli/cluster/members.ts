@@ -70,7 +70,7 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
 }
 
 function addUpgrade(cluster: Command, session: CliSession): void {
-  addLeaf<{ finish?: true; manyWriters?: string[] }>(cluster, session, {
+  addLeaf<{ finish?: true; manyWriters?: string[]; allowPlain?: true }>(cluster, session, {
     usage: 'upgrade',
     summary: 'Show the progress of a rolling upgrade, or finish it',
     details:
@@ -78,16 +78,19 @@ function addUpgrade(cluster: Command, session: CliSession): void {
       'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish. ' +
       'The command first lists the admin ports without TLS, which serve only readers from feature level 8 on. ' +
       'From that level a volume has one writer. The command lists the volumes with several attached clients that ' +
-      'have written, and --finish allows many writers for them.',
+      'have written, and --finish allows many writers for them. In an encrypted cluster, --finish is refused while a ' +
+      'schedule has a plain target, unless you pass --allow-plain.',
     options: [
       new Option('--finish', 'raise the feature level to enable new features; this cannot be undone'),
       new Option('--many-writers <volume...>', 'with --finish, also allow many writers for these volumes'),
+      new Option('--allow-plain', 'with --finish, let the schedules of an encrypted cluster keep their plain targets'),
     ],
     examples: ['cluster upgrade', 'cluster upgrade --finish', 'cluster upgrade --finish --many-writers ocfs2 gfs2'],
     async run({ options, api }) {
       if (options.finish === true) {
         const manyWriters = options.manyWriters?.map((name) => checkedName(name));
-        const view = await api('finishUpgrade', manyWriters ? { body: { manyWriters } } : {});
+        const { allowPlain } = options;
+        const view = await api('finishUpgrade', manyWriters || allowPlain ? { body: { manyWriters, allowPlain } } : {});
         warn(view.warnings);
         const result = `The cluster is at feature level ${view.level}. It can no longer be downgraded.`;
         return {
@@ -97,6 +100,7 @@ function addUpgrade(cluster: Command, session: CliSession): void {
       }
       if (options.manyWriters !== undefined)
         throw new ArchipelagoError('invalid-argument', '--many-writers needs --finish');
+      if (options.allowPlain) throw new ArchipelagoError('invalid-argument', '--allow-plain needs --finish');
       const [view, diagnostics] = await Promise.all([api('clusterStatus'), api('diagnostics')]);
       const warnings = unprotectedPortWarnings(diagnostics);
       const plan = await requestPlan(api, view, warnings);
@@ -122,6 +126,12 @@ async function requestPlan(api: AdminRequest, { level, latestLevel, waitsFor }: 
 
 function planText(plan: Output<'upgradePlan'>): string {
   const lines = [...describeUpgradePlan(plan), 'Name any other shared disk with --many-writers.'];
+  if (plan.plainSchedules !== undefined)
+    lines.push(
+      '',
+      `The store is encrypted, but these schedules have plain targets: ${plan.plainSchedules.join(', ')}.`,
+      'Give each an encrypted one with `schedule update`, or add --allow-plain to --finish.',
+    );
   return `\n\n${lines.map((line) => visible(line)).join('\n')}`;
 }
 

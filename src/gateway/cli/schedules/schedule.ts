@@ -6,7 +6,7 @@ import type { ScheduleDetails, ScheduleView } from '../../../api/schedules.ts';
 import { KEEP_RULES, nounOf } from '../../../api/text/schedules.ts';
 import { ArchipelagoError, pause, plural, quotePadded, retryUntil } from '../../../base/index.ts';
 import { printDiagnostic, warn } from '../../../terminal/output.ts';
-import { connectWithTarget, keyFileOption, keyOf } from '../backup/options.ts';
+import { allowPlainTargetOption, checkKeyPlace, connectWithTarget, keyFileOption, keyOf } from '../backup/options.ts';
 import { listFiltered } from '../filtered-lists.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext, type LeafCommand } from '../leaf.ts';
@@ -88,7 +88,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
   });
 }
 
-function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
+function createCommand(): LeafCommand<SettingOptions & { paused?: true; allowPlain?: true }> {
   return {
     usage: 'create <name>',
     summary: 'Create a schedule for all volumes, or for those with a label',
@@ -100,6 +100,7 @@ function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
     options: [
       ...settingOptions('create'),
       keyFileOption(),
+      allowPlainTargetOption(),
       new Option('--paused', 'do not run until `schedule resume`'),
     ],
     examples: [
@@ -112,7 +113,8 @@ function createCommand(): LeafCommand<SettingOptions & { paused?: true }> {
       if (!settings.labels && !settings.all) throw usageError('a schedule needs --label or --all', 'give one of them');
       if (!KEEP_RULES.some((name) => settings[name]))
         throw usageError('a schedule needs a retention', 'give --keep, --keep-daily, --keep-weekly or --keep-monthly');
-      const { node, body: given } = await connectWithTarget(client, settings);
+      await checkKeyPlace(options['keyFile'], settings.target);
+      const { node, body: given } = await connectWithTarget(client, { ...settings, allowPlain: options.allowPlain });
       const body = { name: args[0]!, ...given, cron: given.cron!, paused: options.paused };
       const view = await node.request('createSchedule', { body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);
@@ -135,7 +137,7 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
     options: [
       ...settingOptions('update'),
       keyFileOption(),
-      new Option('--allow-plain', 'let --to replace an encrypted target with a plain one'),
+      new Option('--allow-plain', 'accept a plain target, although the store or the previous target is encrypted'),
     ],
     examples: [
       'schedule update hourly --keep 48',
@@ -145,8 +147,9 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
     ],
     async run({ args, options, client, asJson }) {
       const settings = { ...parseSettings(options), ...(await keyOf(options['keyFile'])) };
-      if (Object.keys(settings).length === 0)
+      if (Object.keys(settings).length === 0 && !options.allowPlain)
         throw usageError('there is nothing to change', 'give --cron, --keep or another option');
+      await checkKeyPlace(options['keyFile'], settings.target);
       const { node, body } = await connectWithTarget(client, { ...settings, allowPlain: options.allowPlain });
       const view = await node.request('updateSchedule', { name: args[0]!, body });
       if (!asJson) warnOfUnchecked(view.uncheckedNodes);

@@ -2,7 +2,14 @@
 import { Option } from 'commander';
 import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
-import { accessOf, bandwidthOption, connectWithTarget, keyFileOption, keyOf } from '../backup/options.ts';
+import {
+  accessOf,
+  allowPlainStoreOption,
+  bandwidthOption,
+  connectWithTarget,
+  keyFileOption,
+  keyOf,
+} from '../backup/options.ts';
 import type { LeafCommand } from '../leaf.ts';
 
 interface FollowOptions {
@@ -11,6 +18,7 @@ interface FollowOptions {
   keyFile?: string;
   cluster?: string;
   bandwidth?: string;
+  allowPlain?: true;
 }
 
 export function followCommand(): LeafCommand<FollowOptions> {
@@ -29,6 +37,7 @@ export function followCommand(): LeafCommand<FollowOptions> {
       new Option('--schedule <name>', 'the name of the schedule at the primary').makeOptionMandatory(),
       keyFileOption(),
       new Option('--cluster <id>', 'the primary, if several clusters have such a schedule in the target'),
+      allowPlainStoreOption(),
       bandwidthOption(),
     ],
     examples: [
@@ -36,13 +45,14 @@ export function followCommand(): LeafCommand<FollowOptions> {
       'standby follow --from s3://backups/site-a --schedule mirror --bandwidth 20M',
     ],
     async run(call) {
-      const { from: target, schedule, cluster, bandwidth } = call.options;
+      const { from: target, schedule, cluster, bandwidth, allowPlain } = call.options;
       const bytesPerSecond = bandwidth === undefined ? undefined : (accessOf({ bandwidth }).bandwidth ?? null);
       const { node, body } = await connectWithTarget(call.client, {
         target,
         schedule,
         cluster,
         bytesPerSecond,
+        allowPlain,
         ...(await keyOf(call.options.keyFile)),
       });
       const view = await node.request('followStandby', { body });

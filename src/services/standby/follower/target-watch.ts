@@ -104,6 +104,8 @@ export class TargetWatch {
     const { headers, timeline, unreadable } = await listHeaders(context);
     const runs = followedId === null ? runsOf(headers).map(({ view }) => view) : [];
     const clusterId = followedId ?? chooseCluster(runs, schedule, context.clusterId);
+    if (headers.some((header) => header.encryptedSource && header.clusterId === clusterId))
+      await request('admitEncryptedSource', {});
     const followed = headers.filter((header) => header.clusterId === followedId && header.schedule?.name === schedule);
     const [all, own] = [[...headers, ...unreadable], followed].map((some) => digestOf(some.map(({ id }) => id)));
     const plan = last !== null && own === last.own ? last.plan : await planFollowing(followed, timeline, context);

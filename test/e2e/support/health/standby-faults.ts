@@ -1,10 +1,12 @@
 /** Faults of a standby and of its primary. Each starts the other site itself. */
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
+import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { REPLACED_LABEL } from '../../../../src/base/index.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
 import { temporaryDirectory } from '../clients.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
+import { LAUNCHER } from '../processes.ts';
 import { createMirroredVolume, follow, MIRROR, mirror, runMirror } from '../standby.ts';
 import { type Fault, PATIENCE } from './fault.ts';
 
@@ -39,6 +41,23 @@ export const STANDBY_FAULTS: readonly Fault[] = [
       await primary.admin('n1').request('createSchedule', { body });
       await follow(cluster, target);
       return () => runMirror(primary);
+    },
+  },
+  {
+    name: 'a plain standby of an encrypted cluster that has been upgraded',
+    findings: { 'standby-unencrypted': 'warning' },
+    async cause(cluster) {
+      const launcher = await previousLauncher();
+      const primary = await startCluster({ store: 'file', nodes: 1, isEncrypted: true, launcher });
+      const target = await startMirror(primary);
+      await follow(cluster, target);
+      await primary.down();
+      primary.launcher = LAUNCHER;
+      await primary.up('--keep-level');
+      await runMirror(primary);
+      const { request } = cluster.admin('n1');
+      await request('syncStandby');
+      return () => request('followStandby', { body: { target, schedule: MIRROR, allowPlain: true } });
     },
   },
   {
