@@ -65,7 +65,10 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
   },
   'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },
-  'docs/guides/encryption.md': { '*': { test: 'e2e/encryption/keys.system.test.ts' } },
+  'docs/guides/encryption.md': {
+    'Recover a lost cluster': { test: 'e2e/encryption/sealed-files.long.test.ts' },
+    '*': { test: 'e2e/encryption/keys.system.test.ts' },
+  },
   'docs/guides/moving-to-encryption.md': { '*': { test: 'e2e/encryption/move.long.test.ts' } },
   'docs/guides/ganeti.md': { '*': { test: 'e2e/platforms/ganeti-guide.long.test.ts' } },
   'docs/guides/openstack.md': { '*': { test: 'e2e/openstack/cloud/guide.ts' } },

@@ -64,20 +64,23 @@ async function plantAndSearch(isEncrypted: boolean) {
   return { ...searches, labels: planted.labels };
 }
 
-requireTools([...CEPH_TOOLS, 'qemu-img', 'qemu-io'])('a search of the pools and the disk cache', () => {
-  it('finds all content, names and secrets in a plain store', async () => {
-    const { before, after, labels } = await plantAndSearch(false);
-    for (const { pools, cache } of [before, after]) {
-      expect(labels.filter((label) => !(label in pools))).toEqual([]);
-      expect(cache).toHaveProperty(['volume content']);
-    }
-    expect(before.pools['Swift object name']).toEqual([expect.stringMatching(/journal/)]);
-    expect(after.pools['Swift object name']).toContainEqual(expect.stringMatching(/page/));
-  });
+requireTools([...CEPH_TOOLS, 'qemu-img', 'qemu-io', 'python3-cryptography'])(
+  'a search of the pools and the disk cache',
+  () => {
+    it('finds all content, names and secrets in a plain store', async () => {
+      const { before, after, labels } = await plantAndSearch(false);
+      for (const { pools, cache } of [before, after]) {
+        expect(labels.filter((label) => !(label in pools))).toEqual([]);
+        expect(cache).toHaveProperty(['volume content']);
+      }
+      expect(before.pools['Swift object name']).toEqual([expect.stringMatching(/journal/)]);
+      expect(after.pools['Swift object name']).toContainEqual(expect.stringMatching(/page/));
+    });
 
-  it('finds nothing in an encrypted store', async () => {
-    const { before, after } = await plantAndSearch(true);
-    const nothing = { pools: {}, cache: {} };
-    expect({ before, after }).toEqual({ before: nothing, after: nothing });
-  });
-});
+    it('finds nothing in an encrypted store', async () => {
+      const { before, after } = await plantAndSearch(true);
+      const nothing = { pools: {}, cache: {} };
+      expect({ before, after }).toEqual({ before: nothing, after: nothing });
+    });
+  },
+);

@@ -1,15 +1,17 @@
 /** Plants recognizable content, names and secrets with every feature of a cluster, and searches a directory for them. */
+import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { globSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { constants, gunzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { isSystemError } from '../../../src/base/index.ts';
+import { ROOT } from '../../tiers.ts';
 import { MIB } from './backups.ts';
 import { qemuIo, temporaryDirectory } from './clients.ts';
 import type { Cluster } from './cluster.ts';
 import { run } from './processes.ts';
-import { type S3Clients, s3Account } from './s3.ts';
+import { type CreatedUser, type S3Clients, s3Account } from './s3.ts';
 import { eventually } from './wait.ts';
 
 const GZIP_MAGIC = Buffer.from('1f8b08', 'hex');
@@ -31,6 +33,10 @@ export class Planted {
     expect(text.length, label).toBeGreaterThanOrEqual(16);
     this.values.set(label, [Buffer.from(text)]);
     return text;
+  }
+
+  bytes(label: string, bytes: Buffer): void {
+    this.values.set(label, [bytes]);
   }
 
   /** Every sector has the planted value, and no two sectors are equal. */
@@ -82,15 +88,26 @@ function gzipStreamsIn(content: Buffer): Buffer[] {
   return streams;
 }
 
+/** Returns the text of a `cluster backup` file. A sealed one is opened by its own key slots, without the store. */
+export function readRegistryBackup({ keyFile }: Cluster, file: string): string {
+  const bytes = readFileSync(file);
+  const isPlain = GZIP_MAGIC.equals(bytes.subarray(0, GZIP_MAGIC.length));
+  return gunzipSync(
+    isPlain ? bytes : execFileSync(join(ROOT, 'scripts/decrypt-store-file.py'), [keyFile, file]),
+  ).toString();
+}
+
 /** Returns the values, and the snapshot that has 'volume content'. */
-export async function plantEverything(cluster: Cluster): Promise<{ planted: Planted; snapshot: string }> {
+export async function plantEverything(
+  cluster: Cluster,
+): Promise<{ planted: Planted; snapshot: string; user: CreatedUser }> {
   const planted = new Planted();
   const account = await s3Account(cluster, planted.name('account'));
   const snapshot = await plantVolumes(cluster, planted, account.user.account);
   await plantS3(cluster, planted, account, snapshot);
   await plantSwift(planted, account);
   await plantSecrets(cluster, planted, account.user.account);
-  return { planted, snapshot };
+  return { planted, snapshot, user: account.user };
 }
 
 async function plantVolumes(cluster: Cluster, planted: Planted, account: string): Promise<string> {
@@ -119,8 +136,7 @@ async function plantVolumes(cluster: Cluster, planted: Planted, account: string)
   const imported = planted.name('trashed volume name');
   await cluster.json('volume', 'import', fileOf('imported content', 70_001), imported);
   const target = join(scratch, 'target');
-  await cluster.json('backup', 'init', target);
-  const { id } = await cluster.json<{ id: string }>('backup', 'create', clone, '--to', target);
+  const { id } = await cluster.json<{ id: string }>('backup', 'create', clone, '--to', target, '--allow-plain');
   await cluster.json('backup', 'restore', id, planted.name('restored volume name'), '--from', target);
   await request('setTrashRetention', { body: { retentionMs: 3_600_000 } });
   await request('removeVolume', { name: imported });
@@ -193,7 +209,7 @@ async function plantSecrets(cluster: Cluster, planted: Planted, account: string)
   );
   const file = join(temporaryDirectory(), 'registry.gz');
   await cluster.json('cluster', 'backup', file);
-  const registry = gunzipSync(readFileSync(file)).toString();
+  const registry = readRegistryBackup(cluster, file);
   const find = (label: string, pattern: RegExp) => planted.text(label, pattern.exec(registry)?.[1] ?? '');
   find('S3 secret', /^\["k",.*"secret":"(.*?)"/m);
   find('session secret', /^\["s",.*"secret":"(.*?)"/m);
