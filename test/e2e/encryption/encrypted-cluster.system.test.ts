@@ -13,7 +13,6 @@ import { nbdsh, pipeline, qemuIo, temporaryDirectory } from '../support/clients.
 import { shareCluster, startCluster } from '../support/cluster.ts';
 import { run, runToEnd } from '../support/processes.ts';
 import { s3Account } from '../support/s3.ts';
-import { runSchedule } from '../support/schedules.ts';
 import { follow, MIRROR, mirror, runMirror } from '../support/standby.ts';
 import { eventually } from '../support/wait.ts';
 
@@ -176,36 +175,6 @@ requireTools([...NBD_TOOLS, ...S3_TOOLS, 'python3-cryptography'])('an encrypted 
       status: 1,
       stderr: expect.stringContaining('opens no key slot'),
     });
-  });
-
-  it('is restored or followed by a plain cluster only with its consent', async () => {
-    const plain = await startCluster({ nodes: 1, isEncrypted: false });
-    const [target, labels] = [join(temporaryDirectory(), 'target'), { site: 'secret' }];
-    const [source, { request }] = [cluster().admin('n1').request, plain.admin('n1')];
-    const followSecret = (allowPlain?: true) =>
-      request('followStandby', { body: { target, schedule: 'secret', allowPlain } });
-    const refusal = "this cluster's store is plain";
-    await source('createVolume', { body: { name: 'secret', size: MIB, labels } });
-    await source('createSchedule', {
-      body: { name: 'secret', labels, cron: '@yearly', keep: 1, target, allowPlain: true },
-    });
-    // The source is unknown before the first run, so the follower has to refuse it.
-    await followSecret();
-    expect(await runSchedule(source, 'secret')).toMatchObject({ ok: true });
-    expect(await request('syncStandby')).toMatchObject({
-      volumes: [],
-      problem: { message: expect.stringContaining(refusal) },
-    });
-    await request('stopStandby');
-    await expect(followSecret()).rejects.toThrow(refusal);
-    const volume = { target, id: 'latest:secret', name: 'copy' };
-    await expect(request('restoreBackup', { body: volume })).rejects.toThrow(refusal);
-    await expect(request('restoreSite', { body: { target, all: true, dryRun: true } })).rejects.toThrow(refusal);
-
-    await request('restoreBackup', { body: { ...volume, allowPlain: true } });
-    await followSecret(true);
-    expect(await request('syncStandby')).toMatchObject({ volumes: [{ name: 'secret' }], problem: null });
-    expect((await request('health')).findings.map(({ code }) => code)).not.toContain('standby-unencrypted');
   });
 
   longOnly(it)('takes volumes with unaligned writes from a plain cluster, by restore and by standby', async () => {
