@@ -36,6 +36,7 @@ export const standbyCleanupOperations = {
         dryRun: flag(z, 'only list it'),
         only: z.array(z.string().max(2048)).optional().describe('the keys that were confirmed after a dry run'),
         discard: z.array(volumeName(z)).max(10_000).default([]).describe('remove these although they were written'),
+        acceptLoss: flag(z, 'needed if `discard` names what may be a last copy; since 0.8.0'),
       }),
     response: cleanup,
   },

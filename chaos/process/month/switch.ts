@@ -88,14 +88,15 @@ async function write({ fleet, database }: Cloud): Promise<void> {
   await Promise.all([database.work(1), ...guests]);
 }
 
-/** A planned switch leaves no diverged writes, so only the origins of clones may stay. Their clones outlive them. */
+/** A planned switch leaves no diverged writes, so only the origins of clones and snapshots without a backup may stay. */
 async function cleanUp({ count, violation }: CloudContext, site: Cluster): Promise<void> {
   const { items } = await site.json<Cleanup>('standby', 'cleanup', '--yes');
   const volumes = await site.json<VolumeInfo[]>('volume', 'ls');
   const origins = new Set(volumes.flatMap(({ kind, origin }) => (kind === 'volume' && origin) || []));
-  for (const { name, state, reason } of items) {
+  for (const { kind, name, state, reason } of items) {
     if (state === 'removed') count('removedLeftovers');
-    else if (origins.has(name)) await site.json('volume', 'rm', name);
+    else if (origins.has(name) || (kind === 'snapshot' && reason?.startsWith('no backup of it was')))
+      await site.json('volume', 'rm', name);
     else violation('standby', `the clean-up leaves ${name}: ${reason}`);
   }
 }

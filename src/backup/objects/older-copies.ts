@@ -4,10 +4,12 @@
  *
  * Invariant: an older copy stays readable until its successor is. A restored version replaces it in one step of the
  * index, and a large object does so after all segments. What the source has deleted goes in a second pass, once all
- * objects of its account have returned, and unless a large object that stays needs it. No other object is ever removed.
+ * objects of its account have returned, and unless a large object that stays needs it. No other object is ever removed,
+ * and no version that the target lacks (`core/last-copy.ts`).
  */
 import { type ComparedVersion, toComparedVersion } from '../../base/index.ts';
 import type { ManifestVersions, ObjectKey, PresentName, Replacing, VersionSummary } from '../../objects/index.ts';
+import { findDoomedVersions, judgeObject } from '../core/object-plan.ts';
 import { rangeBelow } from './parts.ts';
 import { type MatchedName, matchNames } from './present-names.ts';
 import { ProblemList } from './problems.ts';
@@ -18,6 +20,8 @@ import type { TransferContext } from './transfer.ts';
 
 const DELETED_COPY = 'a copy of an object that the source has deleted, from an earlier restore';
 const OLDER_COPY = 'an older copy, from an earlier restore';
+/** The rows and versions that wait for one search of the target. */
+const SEARCHED_AT_ONCE = 20_000;
 
 const versionsIn = (rows: readonly StoredRow[]) => rows.flatMap((row) => (row.kind === 'version' ? row.settings : []));
 const has = (versions: readonly ComparedVersion[], { fingerprint }: ComparedVersion) =>
@@ -33,6 +37,8 @@ export class OlderCopies {
   private readonly withDeletions = new Set<string>();
   /** The older copies below a delete marker, which may be of this cluster. It must not hide their successors. */
   private readonly hidden = new Set<string>();
+  /** The older copies that stay, because the target lacks them. */
+  private readonly lastCopies = new Set<string>();
   /** The large objects that the backup lacks, and that may stay. */
   private readonly manifests: ManifestVersions[] = [];
 
@@ -44,9 +50,20 @@ export class OlderCopies {
 
   /** Omits the rows of conflicts, which the node could count as present. `rows` must have whole accounts. */
   async *filter(rows: Rows): AsyncGenerator<StoredRow & Replacing> {
-    for await (const match of matchNames(rows, () => this.call('scanPresent', {})))
-      if ('present' in match) yield* this.review(match);
-      else yield match;
+    let page: (MatchedName | StoredRow)[] = [];
+    let size = 0;
+    const doomed = new Map<MatchedName, string[]>();
+    for await (const match of matchNames(rows, () => this.call('scanPresent', {}))) {
+      page.push(match);
+      size += 'present' in match ? match.rows.length + match.present.versions.length : 1;
+      const fingerprints = 'present' in match ? this.findDoomed(match) : [];
+      if ('present' in match && fingerprints.length > 0) doomed.set(match, fingerprints);
+      if (doomed.size > 0 && size < SEARCHED_AT_ONCE) continue;
+      yield* await this.reviewPage(page, doomed);
+      [page, size] = [[], 0];
+      doomed.clear();
+    }
+    yield* await this.reviewPage(page, doomed);
   }
 
   /** The second pass. It must follow the last restored version. */
@@ -63,13 +80,33 @@ export class OlderCopies {
     await this.call('rescanPresent', { accounts });
     const ranges = accounts.filter((name) => this.request.accounts.has(name)).map((name) => rangeBelow(`${name}\0`));
     for await (const match of matchNames(stored.rows(ranges), () => this.call('scanPresent', {})))
-      if ('present' in match && match.present.isCopy && this.isOlder(match))
+      if ('present' in match && match.present.isCopy && this.isOlder(match) && !this.isSpared(match))
         await this.removeSurplus(match, obstacleOf(match.present));
   }
 
-  private review(match: MatchedName): readonly (StoredRow & Replacing)[] {
+  private isSpared({ present }: MatchedName): boolean {
+    return this.lastCopies.has(sortKeyOf(present));
+  }
+
+  private findDoomed(match: MatchedName): string[] {
+    if (!this.request.copies!.replacesOlder || !match.present.isCopy || !this.isOlder(match)) return [];
+    return findDoomedVersions(match.present.versions, versionsIn(match.rows).map(toComparedVersion));
+  }
+
+  private async reviewPage(page: readonly (MatchedName | StoredRow)[], doomed: ReadonlyMap<MatchedName, string[]>) {
+    const { findMissing, dryRun, acceptLoss } = this.request;
+    const names = Array.from(doomed, ([{ present }, fingerprints]) => ({ ...present, fingerprints }));
+    const search = names.length > 0 ? await findMissing?.(names, !dryRun && !acceptLoss) : [];
+    const positions = new Set(search ?? names.keys());
+    const missing = new Set([...doomed.keys()].filter((_, position) => positions.has(position)));
+    return page.flatMap((match) => ('present' in match ? this.review(match, !missing.has(match)) : match));
+  }
+
+  private review(match: MatchedName, isBackedUp: boolean): readonly (StoredRow & Replacing)[] {
     const { present, rows } = match;
-    const { copies, dryRun } = this.request;
+    const { copies, dryRun, acceptLoss = false } = this.request;
+    const verdict = judgeObject(isBackedUp, acceptLoss);
+    if (!verdict.remove) this.lastCopies.add(sortKeyOf(present));
     const backedUp = versionsIn(rows).map(toComparedVersion);
     const isOlder = this.isOlder(match);
     if (copies!.replacesOlder) this.noteManifests(match, backedUp);
@@ -84,6 +121,12 @@ export class OlderCopies {
       this.conflicts.add(present, `it is ${subject}; --replace-older ${verb}s it`);
       return [];
     }
+    if (!verdict.remove) {
+      this.conflicts.add(present, `it is ${subject}, but ${verdict.reason}; --i-accept-loss ${verb}s it`);
+      return [];
+    }
+    const { proof } = verdict;
+    if (proof.kind === 'accepted-loss') this.changed.add(present, `its older data is given up: ${proof.reason}`);
     if (present.versions[0]!.isMarker) this.hidden.add(sortKeyOf(present));
     if (dryRun) this.changed.add(present, `it is ${subject}, and would be ${verb}d`);
     else if (surplusOf(match).length > 0 || versionsIn(rows)[0]?.isMarker) this.withDeletions.add(present.account);
@@ -101,10 +144,11 @@ export class OlderCopies {
     return differs(copied, present.versions, versionsIn(rows).map(toComparedVersion));
   }
 
-  private noteManifests({ present, rows }: MatchedName, backedUp: readonly ComparedVersion[]): void {
+  private noteManifests(match: MatchedName, backedUp: readonly ComparedVersion[]): void {
+    const { present, rows } = match;
     const { account, container, name, isCopy, versions } = present;
     // Of a copy, only the current version may stay, if its replacement fails.
-    const staying = isCopy ? versions.slice(0, rows.length === 0 ? 0 : 1) : versions;
+    const staying = isCopy && !this.isSpared(match) ? versions.slice(0, rows.length === 0 ? 0 : 1) : versions;
     const fingerprints = staying
       .filter((each) => each.isManifest && !has(backedUp, each))
       .map(({ fingerprint }) => fingerprint);

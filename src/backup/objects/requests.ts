@@ -2,6 +2,7 @@
 import type { AccessOptions, CopyOptions } from '../../objects/index.ts';
 import type { Header } from '../manifest.ts';
 import type { ChunkHashes } from '../table.ts';
+import type { HeldName } from './missing-objects.ts';
 
 export interface ObjectBackupRequest extends Pick<Header, 'run' | 'schedule'> {
   /** Parts whose data need not be read again, the newest run first. Missing and damaged ones are ignored. */
@@ -59,8 +60,13 @@ export interface ObjectRestoreRequest extends Pick<AccessOptions, 'withRevokedAc
   readonly undelete?: boolean | undefined;
   readonly copies?: CopyOptions | undefined;
   readonly dryRun?: boolean | undefined;
-  /** Also restores the objects of a bucket whose settings are lost, and closes it until its owner sets a policy. */
+  /**
+   * Also restores the objects of a bucket whose settings are lost, and closes it until its owner sets a policy. Also
+   * replaces and deletes older copies that no backup has.
+   */
   readonly acceptLoss?: boolean | undefined;
+  /** Returns the positions of the names whose versions no backup of the source has. Without it, none has them. */
+  findMissing?(names: readonly HeldName[], readsData: boolean): Promise<readonly number[]>;
   /** Called once, after all other objects were restored, also without any disk. A dry run passes none. */
   restoreDisks(disks: readonly DiskObject[]): Promise<void>;
 }

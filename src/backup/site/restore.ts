@@ -7,6 +7,8 @@ import type { SiteRestore, SiteRestoreRequest } from '../../api/backups/site.ts'
 import { MAX_SITE_BATCH } from '../../api/backups/site-state.ts';
 import { ArchipelagoError, batchesOf, wasEnabled } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import { lacksRevocationTimes, planAccess, returnsAccess } from '../core/access-plan.ts';
+import { describeRemovedCopies, type OlderCopyPolicy } from '../core/older-copies.ts';
 import { refusePlainStore } from '../encrypted-source.ts';
 import { isFuture } from '../history/order-doubts.ts';
 import { runIdOf } from '../history/timeline.ts';
@@ -16,7 +18,6 @@ import { withRestoreLease } from '../restore-leases.ts';
 import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
 import { describeGrants, hasGrants, narrowGrants, readCounterparts, recordsIn } from '../volumes/grants.ts';
-import { describeRemovedCopies, type OlderCopyPolicy } from '../volumes/older-copies.ts';
 import { describeCluster, planRestore } from '../volumes/plan.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
 import {
@@ -28,13 +29,14 @@ import {
   withoutAccount,
 } from './contents.ts';
 import { CredentialRestorer } from './credentials.ts';
+import { findMissingObjects } from './holdings.ts';
 import { usersIn } from './keys.ts';
 import { type LaterRecords, readLaterRuns } from './later-runs.ts';
 import { OlderAccounts, type Tenant } from './older-accounts.ts';
 import { omissionsOfRestore } from './omissions.ts';
 import { parseScope, type Scope } from './scope.ts';
 import { type Selection, select } from './selection.ts';
-import { chooseSource, type RestoreSource, returnsAccess } from './source.ts';
+import { chooseSource, type RestoreSource } from './source.ts';
 
 export async function restoreSite(request: SiteRestoreRequest, outer: ClusterContext): Promise<SiteRestore> {
   const context = salvaging(request, outer);
@@ -261,13 +263,11 @@ class SiteRestorer {
   private async restoreObjects({ parts, accounts: valid, at, level }: SiteObjects): Promise<void> {
     const { scope, withAccess, dryRun, request } = this;
     const { withRevokedAccess } = request;
-    // Without the times of revocations, any grant that an open account lacks may have been revoked.
-    const isUnrecorded = withAccess && !withRevokedAccess && !wasEnabled(level, 'accessReset');
+    const recordsRevocations = wasEnabled(level, 'accessReset');
     const accounts = new Map<string, RestoredAccount>();
-    for (const { name, accountId, isReserved } of this.tenants.values()) {
-      const isInUse = !isReserved && !request.reuse?.includes(name);
-      const keepsRevocations = (isInUse && !request.withAccess) || (!isReserved && isUnrecorded);
-      if (valid.has(name)) accounts.set(name, { accountId, keepsRevocations });
+    for (const tenant of this.tenants.values()) {
+      const keepsRevocations = planAccess(tenant, request, recordsRevocations) === 'unless-revoked';
+      if (valid.has(tenant.name)) accounts.set(tenant.name, { accountId: tenant.accountId, keepsRevocations });
     }
     const trusted = new Set(accounts.keys());
     // A name that is free now could be taken by any tenant later.
@@ -290,9 +290,11 @@ class SiteRestorer {
         resetAccounts: this.accountsResetSince(backupAtMs),
         laterBackups: withRevokedAccess ? [] : this.later.backups,
         withRevokedAccess,
-        isUnrecorded,
+        isUnrecorded: lacksRevocationTimes(request, recordsRevocations),
         dryRun,
         acceptLoss: request.acceptLoss,
+        findMissing: (names, readsData) =>
+          findMissingObjects({ clusterId: this.source.clusterId, names, readsData }, this.step()),
         restoreDisks: (disks) => this.restoreVolumes(disks),
       },
       this.step(),

@@ -2,6 +2,7 @@
 import type { SiteRestoreRequest } from '../../api/backups/site.ts';
 import { ArchipelagoError, plural } from '../../base/index.ts';
 import type { TargetContext } from '../context.ts';
+import { returnsAccess } from '../core/access-plan.ts';
 import { listHeaders } from '../history/list.ts';
 import { checkNewestRun, refuseUnknown, warnOfDates } from '../history/order-doubts.ts';
 import { isVolumeBackup, type Timeline } from '../history/timeline.ts';
@@ -28,8 +29,6 @@ export interface RestoreSource extends Cutoff {
   /** The manifests of the cluster after the chosen point in time. */
   readonly laterHeaders: readonly Header[];
 }
-
-export const returnsAccess = ({ all, withAccess }: SiteRestoreRequest): boolean => all === true || withAccess === true;
 
 export async function chooseSource(
   request: SiteRestoreRequest,

@@ -2,6 +2,7 @@
 import type { Publication, Staging } from '../../api/backups/restore-sessions.ts';
 import { batchesOf, forEachBounded } from '../../base/index.ts';
 import type { ClusterContext } from '../context.ts';
+import { markFailed } from '../core/restore-plan.ts';
 import { handleOf } from '../handles.ts';
 import type { Header, Manifest } from '../manifest.ts';
 import { withRestoreLease } from '../restore-leases.ts';
@@ -10,7 +11,7 @@ import { hasCode } from '../target/errors.ts';
 import { randomId } from '../target/format.ts';
 import { type HiddenVolume, type KnownContent, withHiddenVolume } from './hidden-volume.ts';
 import { type Branch, firstOf, itemsOf } from './lineage.ts';
-import { isPending, markFailed, type PlannedItem, type RestorePlan } from './plan.ts';
+import { isPending, type PlannedItem, type RestorePlan } from './plan.ts';
 import { requireManifest, sampleOf } from './reading.ts';
 import { checkWriters } from './settings.ts';
 

@@ -1,14 +1,7 @@
 /** The input of a restore of many volumes. */
 import type { VolumeDescription } from '../../api/volumes/descriptions.ts';
+import type { RestoreItem } from '../core/older-copies.ts';
 import type { Header } from '../manifest.ts';
-
-export interface RestoreItem {
-  /** The id of the manifest with its data. */
-  readonly backup: string;
-  readonly description: VolumeDescription;
-  /** An item that is not selected can still lend its blocks, if it exists. */
-  readonly isSelected?: boolean | undefined;
-}
 
 /** Describes the volume of a backup, or the snapshot of a part. Settings that 0.4.0 did not record are unset. */
 export function describeBackup(header: Header): VolumeDescription {

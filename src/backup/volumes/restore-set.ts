@@ -2,15 +2,18 @@
  * Restores volumes and snapshots of one cluster with their settings and relations, so that they share blocks again.
  * The cluster holds the only state: a repetition skips what exists, and overwrites nothing.
  */
+import { ArchipelagoError } from '../../base/index.ts';
 import { ChunkIndex } from '../chunks/chunk-index.ts';
 import type { ClusterContext } from '../context.ts';
+import type { OlderCopyPolicy, RestoreItem } from '../core/older-copies.ts';
+import { asideNote, type CopySetAside } from '../core/restore-plan.ts';
+import { handleOf } from '../handles.ts';
 import type { DiskObject } from '../objects/requests.ts';
+import { hasCode } from '../target/errors.ts';
 import { type BranchOptions, BranchRestorer } from './branch-restorer.ts';
 import { type DiskCopies, findRelatives, restoreDiskCopies } from './disk-objects.ts';
 import { restoreImageClones } from './image-clones.ts';
-import type { RestoreItem } from './items.ts';
 import { arrangeBranches, type Root } from './lineage.ts';
-import { type OlderCopyPolicy, setAsideOutdated } from './older-copies.ts';
 import { isPending, type PlannedItem, type PlannedResult, planRestore, type RestorePlan } from './plan.ts';
 
 export interface VolumeSetRequest extends BranchOptions, OlderCopyPolicy {
@@ -23,13 +26,40 @@ export interface VolumeSetRequest extends BranchOptions, OlderCopyPolicy {
 export async function restoreVolumes(request: VolumeSetRequest, context: ClusterContext): Promise<PlannedResult[]> {
   const plan = await planRestore(request, context);
   if (request.dryRun) return plan.results;
-  // What cannot be set aside is a conflict in the next plan.
   const rest = { ...request, olderCopies: request.olderCopies === 'keep' ? request.olderCopies : undefined };
-  if (plan.outdated.length === 0) return restorePlanned(plan, rest, context);
-  const annotate = await setAsideOutdated(plan.outdated, request.clusterId, context);
-  const results = await restorePlanned(await planRestore(rest, context), rest, context);
-  results.forEach(annotate);
-  return results;
+  return restorePlanned(await setAsideCopies(plan, request, context), rest, context);
+}
+
+/** Executes the first step of a plan. If the node refuses a part of it, returns a plan without that part. */
+export async function setAsideCopies(first: RestorePlan, request: VolumeSetRequest, context: ClusterContext) {
+  const refusals = new Map<string, string>();
+  const done: CopySetAside[] = [];
+  let plan = first;
+  for (let place = 0; place < plan.setAside.length; ) {
+    const step = plan.setAside[place++]!;
+    const refusal = await setAside(step, request.clusterId, context);
+    if (refusal === null) {
+      done.push(step);
+      continue;
+    }
+    plan = await planRestore(request, context, refusals.set(step.id, refusal));
+    place = 0;
+    for (const each of done)
+      plan.results.find(({ oldId }) => oldId === each.successor.id)!.warnings.push(asideNote(each));
+  }
+  return plan;
+}
+
+/** Returns the reason of a refusal. */
+async function setAside({ id, newName, successor }: CopySetAside, clusterId: string, context: ClusterContext) {
+  const body = { id, name: newName, successor: { name: successor.name, handle: handleOf(clusterId, successor.id) } };
+  try {
+    await context.client.request('setAsideCopy', { body }, { signal: context.signal });
+    return null;
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError) || !hasCode(error, 'in-use', 'exists', 'conflict')) throw error;
+    return error.hint === null ? error.message : `${error.message}; ${error.hint}`;
+  }
 }
 
 async function restorePlanned(plan: RestorePlan, request: VolumeSetRequest, context: ClusterContext) {
@@ -49,7 +79,7 @@ async function restorePlanned(plan: RestorePlan, request: VolumeSetRequest, cont
 async function carryOut(plan: RestorePlan, request: VolumeSetRequest, context: ClusterContext): Promise<void> {
   const { items, displaced } = plan;
   if (displaced !== null)
-    await context.client.request('renameVolume', { name: `id:${displaced.id}`, body: { name: displaced.name } });
+    await context.client.request('renameVolume', { name: `id:${displaced.id}`, body: { name: displaced.newName } });
   const count = items.filter(isPending).reduce((sum, { header }) => sum + header.dataBytes / header.chunkSize, 0);
   const chunks = context.chunks ?? new ChunkIndex(context.target, count);
   const restorer = new BranchRestorer(request, plan, { ...context, chunks });

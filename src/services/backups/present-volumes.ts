@@ -1,6 +1,6 @@
 /** Describes the volumes of this cluster for a restore, which compares them with its backups. */
 import type { PresentVolume } from '../../api/volumes/descriptions.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, type PageRef } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { samePage } from '../../mapper/index.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
@@ -26,17 +26,17 @@ export function describeCopies(cluster: ClusterAccess, clusterId: string, after?
   return Promise.all(page.map(async (record) => describePresent(registry, record, await wasWritten(cluster, record))));
 }
 
-/** Reads the root of a volume's map at its owner, after all writes so far. */
-export function readRoot(cluster: ClusterAccess, { id }: VolumeRecord) {
-  const rootAtOwner = (volume: VolumeRecord) => cluster.atNode(cluster.ownerOf(volume), 'root', { id });
+/** Reads the roots of the maps whose data a volume has, at its owner, after all writes so far. */
+export function readRoots(cluster: ClusterAccess, { id }: VolumeRecord): Promise<(PageRef | null)[] | ArchipelagoError> {
+  const rootsAtOwner = async (volume: VolumeRecord) => [await cluster.atNode(cluster.ownerOf(volume), 'root', { id })];
   return cluster
-    .followOwner(() => cluster.find(`id:${id}`), rootAtOwner)
+    .followOwner(() => cluster.find(`id:${id}`), rootsAtOwner)
     .catch((cause: unknown) => ArchipelagoError.from(cause, 'reading the map'));
 }
 
 async function wasWritten(cluster: ClusterAccess, record: VolumeRecord): Promise<boolean | undefined> {
   const restored = record.restoredState!;
   if (record.sizeBytes !== restored.sizeBytes) return true;
-  const root = await readRoot(cluster, record);
-  return root instanceof ArchipelagoError ? undefined : !samePage(root, restored.root);
+  const roots = await readRoots(cluster, record);
+  return roots instanceof ArchipelagoError ? undefined : !roots.some((root) => samePage(root, restored.root));
 }

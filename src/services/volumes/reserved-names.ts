@@ -28,7 +28,7 @@ export async function giveName<Result>(
   }
 }
 
-/** For a dry run: throws what `giveName` would, once the name's present volume has been renamed. */
+/** For a plan: throws what `giveName` would, once the name's present volume has been renamed. */
 export async function refuseReservation(cluster: ClusterAccess, name: string): Promise<void> {
   const findHolder = () => {
     const record = cluster.registry.byReservedName(name) ?? cluster.registry.byName(name);

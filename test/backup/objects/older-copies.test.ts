@@ -1,6 +1,7 @@
 /** A second restore of an account, after the source has changed it. */
 import { randomBytes } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import type { ObjectRestoreRequest } from '../../../src/backup/objects/requests.ts';
 import { parseGrants } from '../../../src/objects/index.ts';
 import { keyOf, type Site, twoSites } from './site.ts';
 
@@ -17,6 +18,7 @@ function restore(
   isOutdated: boolean,
   replacesOlder = false,
   dryRun = false,
+  request: Partial<ObjectRestoreRequest> = {},
 ) {
   const accounts = isOutdated ? ['anna'] : [];
   if (!isOutdated) copyTimesMs.set(site, backup.backupAtMs);
@@ -24,7 +26,7 @@ function restore(
     ...{ clusterId: 'source', comparedAccounts: accounts, outdatedAccounts: accounts, replacesOlder },
     copyTimesMs: accounts.map((account) => [account, copyTimesMs.get(site)!] as const),
   };
-  return site.restore(backup, { copies, dryRun });
+  return site.restore(backup, { copies, dryRun, findMissing: async () => [], ...request });
 }
 
 const tag = (site: Site, name: string) =>
@@ -76,6 +78,37 @@ it.each([false, true])('reports older copies, and replaces them on request (vers
   expect(await fresh.dump()).toEqual(await site.dump());
   expect(await restore(fresh, backup, true)).toMatchObject({ conflicts: { count: 0 }, restored: { objects: 0 } });
 });
+
+it.each([false, true])(
+  'keeps the copies that no backup has, unless their loss is accepted (%s)',
+  async (isVersioning) => {
+    const { site, fresh, backUp } = await restoredOnce(['deleted', 'overwritten', 'tagged'], undefined, {
+      isVersioning,
+    });
+    const paths = ['deleted', 'overwritten'].map((name) => `anna/box/${name}`);
+    const read = () => Promise.all(paths.map((path) => fresh.get(path)));
+    const older = await read();
+    for (const path of paths) {
+      const { version } = (await site.look(path)).object!;
+      await (isVersioning
+        ? site.call('removeVersion', { ...keyOf(path), version: version!, conditions: {} })
+        : site.delete(path));
+    }
+    const newer = await site.put('anna/box/overwritten');
+    await tag(site, 'tagged');
+    const backup = await backUp();
+    const findMissing = async (names: readonly unknown[]) => [...names.keys()];
+    for (const dryRun of [true, false]) {
+      const { conflicts } = await restore(fresh, backup, true, true, dryRun, { findMissing });
+      const problem = expect.stringContaining('--i-accept-loss');
+      expect(conflicts.first).toMatchObject(paths.map((path) => ({ path: `/${path}`, problem })));
+      expect(await read()).toEqual(older);
+    }
+    const { conflicts, changed } = await restore(fresh, backup, true, true, false, { findMissing, acceptLoss: true });
+    expect([conflicts.count, JSON.stringify(changed)]).toEqual([0, expect.stringContaining('is given up')]);
+    expect(await read()).toEqual([null, newer]);
+  },
+);
 
 it('never removes what was written, changed or locked here', async () => {
   const { site, fresh, backUp } = await restoredOnce(

@@ -69,7 +69,7 @@ daemonTest('a second takeover has the newer data, and the clean-up spares what w
   expect(outcomes(atA)).toEqual({ 'db-replaced': 'removed', 'db@one': 'removed', 'log-replaced': 'spared' });
   const { name: diverged, reason } = atA.items.find(({ state }) => state === 'spared')!;
   expect(reason).toContain('diverged writes');
-  expect(outcomes(await cleanUp(a, { discard: [diverged] }))).toEqual({ 'log-replaced': 'removed' });
+  expect(outcomes(await cleanUp(a, { discard: [diverged], acceptLoss: true }))).toEqual({ 'log-replaced': 'removed' });
   const trashed = (await a.api('listTrash')).map(({ name }) => name);
   expect(trashed).toHaveLength(3);
   for (const name of trashed.filter((each) => each.includes('replaced')))

@@ -163,7 +163,8 @@ it('keeps the data and the space through five switches', { timeout: 45 * 60_000 
     const api = apiOf(site);
     const { items } = await api('cleanUpStandby', { body: { dryRun: true } });
     const diverged = items.filter(({ state, kind }) => state === 'spared' && kind === 'volume');
-    await site.cluster.json('standby', 'cleanup', '--yes', ...diverged.flatMap(({ name }) => ['--discard', name]));
+    const discards = diverged.flatMap(({ name }) => ['--discard', name, '--i-accept-loss']);
+    await site.cluster.json('standby', 'cleanup', '--yes', ...discards);
     await site.cluster.json('trash', 'empty');
     await site.cluster.json('gc', 'run', '--now');
     return site.storeBytes();

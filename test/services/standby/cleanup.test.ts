@@ -95,7 +95,7 @@ function standby({ isFollowing = true } = {}) {
   const options = { config: { clusterId: 'own' }, backupProcesses: { run: async () => holdings } };
   const { request } = localAdmin(adminHandlers(cluster, options as unknown as AdminOptions));
   const cleanUp = async (body: object) => (await request('cleanUpStandby', { body })).items;
-  const plan = (...discard: string[]) => cleanUp({ dryRun: true, discard });
+  const plan = (...discard: string[]) => cleanUp({ dryRun: true, discard, acceptLoss: discard.length > 0 });
   return { harness, holdings, roots, removals, write, snapshot, followSuccessor, restore, setAside, cleanUp, plan };
 }
 
@@ -119,6 +119,17 @@ it('spares a promoted volume that has no successor, unless it is discarded', asy
   restore({ isPromoted: true });
   expect(await plan()).toMatchObject([LAST_COPY]);
   expect(await plan('disk')).toMatchObject([PLANNED]);
+});
+
+it('discards a last copy only if its loss is accepted, and accepts no loss in general', async () => {
+  const { holdings, removals, restore, cleanUp } = standby();
+  restore();
+  const refusal = { code: 'conflict', hint: expect.stringContaining('--i-accept-loss') };
+  for (const dryRun of [true, false]) await expect(cleanUp({ dryRun, discard: ['disk'] })).rejects.toMatchObject(refusal);
+  await expect(cleanUp({ acceptLoss: true })).rejects.toThrow('needs --discard');
+  expect(removals).toEqual([]);
+  holdings.backups = [SOURCE];
+  expect(await cleanUp({ discard: ['disk'] })).toMatchObject([{ state: 'removed' }]);
 });
 
 it('does not take a promoted volume for a drill because of its label', async () => {
@@ -151,7 +162,7 @@ function replaced(lastBackup: string) {
   const site = standby();
   const { id } = site.harness.create('disk');
   site.harness.acquire(id, 'a');
-  site.snapshot(id, 'disk@before');
+  site.holdings.backups = ['continued', handleOf('own', String(site.snapshot(id, 'disk@before').id))];
   site.snapshot(id, backupSnapshotName('disk', '1'.repeat(16)), { [`${BACKUP_BASE_LABEL}target`]: lastBackup });
   return { ...site, id, replace: () => site.setAside(id, 'continued') };
 }
@@ -160,8 +171,17 @@ it('removes a replaced volume with diverged writes only while the target has the
   const { holdings, replace, plan } = replaced('diverged');
   replace();
   expect(await plan()).toMatchObject([spared('only backup diverged had')]);
-  holdings.backups = ['diverged'];
+  holdings.backups.push('diverged');
   expect(await plan()).toMatchObject([PLANNED, { name: 'disk@before', ...PLANNED }]);
+});
+
+it('spares a replaced volume whose successor and backups are gone, and a snapshot that no backup has', async () => {
+  const { holdings, replace, plan } = replaced('continued');
+  replace();
+  holdings.backups = [];
+  expect(await plan()).toMatchObject([LAST_COPY]);
+  holdings.backups = [SOURCE];
+  expect(await plan()).toMatchObject([PLANNED, { name: 'disk@before', ...LAST_COPY }]);
 });
 
 it('removes a superseded volume unless a claim needs it, and never the replica of its successor', async () => {
@@ -210,7 +230,7 @@ it('moves a volume to the trash only in the state that was confirmed', async () 
   const { holdings, removals, write, restore, cleanUp, plan } = standby();
   holdings.backups = [SOURCE];
   const id = restore();
-  const confirm = async () => ({ only: (await plan('disk')).map(({ key }) => key), discard: ['disk'] });
+  const confirm = async () => ({ only: (await plan('disk')).map(({ key }) => key), discard: ['disk'], acceptLoss: true });
   const outdated = await confirm();
   const root = write(id);
   expect(await cleanUp(outdated)).toMatchObject([spared('since the listing')]);

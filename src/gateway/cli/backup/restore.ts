@@ -40,7 +40,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
     new Option(
       '--i-accept-loss',
       'restore damaged and missing chunks as zeros and list them; restore a backup of damaged data; ' +
-        'salvage a damaged manifest; skip unreadable runs',
+        'salvage a damaged manifest; skip unreadable runs; let --replace-older delete objects that no backup has',
     ),
     allowPlainStoreOption(),
     forceNameOption(),

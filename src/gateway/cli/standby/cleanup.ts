@@ -11,7 +11,7 @@ import type { LeafCommand } from '../leaf.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { interruptible } from '../progress.ts';
 
-export function cleanupCommand(): LeafCommand<{ yes?: true; dryRun?: true; discard?: string[] }> {
+export function cleanupCommand(): LeafCommand<{ yes?: true; dryRun?: true; discard?: string[]; iAcceptLoss?: true }> {
   return {
     usage: 'cleanup',
     summary: 'Remove what takeovers, failbacks and drills have left',
@@ -19,32 +19,37 @@ export function cleanupCommand(): LeafCommand<{ yes?: true; dryRun?: true; disca
       'It moves replaced volumes with their snapshots, drills and unused replicas to the trash. A standby also ' +
       'removes its superseded volumes, and what it has restored from its primary. Objects and users have no trash, ' +
       'and go only if a backup in the target has them. ' +
-      'Whatever was written since its restore, has writes that no backup holds, is protected or has a client stays.',
+      'Whatever was written since its restore, may be a last copy, is protected or has a client stays.',
     options: [
       new Option('--yes', 'do not ask; required without a terminal'),
       new Option('--dry-run', 'list what it would do, and change nothing'),
       repeatable('--discard <volume>', 'remove this leftover with its snapshots, although it was written'),
+      new Option('--i-accept-loss', 'needed if --discard names what may be the last copy of some data'),
     ],
-    examples: ['standby cleanup', 'standby cleanup --dry-run', 'standby cleanup --discard db-replaced-3f9c2e81'],
-    async run({ api, options: { yes, dryRun, discard } }) {
+    examples: [
+      'standby cleanup',
+      'standby cleanup --dry-run',
+      'standby cleanup --discard db-replaced-3f9c2e81 --i-accept-loss',
+    ],
+    async run({ api, options: { yes, dryRun, discard, iAcceptLoss: acceptLoss } }) {
       const resultOf = (cleanup: Cleanup) => ({
         json: cleanup,
         text: cleanupText(cleanup),
         exitStatus: cleanup.ok ? 0 : 1,
       });
-      if (yes || dryRun) return resultOf(await api('cleanUpStandby', { body: { dryRun, discard } }));
+      if (yes || dryRun) return resultOf(await api('cleanUpStandby', { body: { dryRun, discard, acceptLoss } }));
       if (!process.stdin.isTTY)
         throw new ArchipelagoError('invalid-argument', 'a clean-up removes volumes, objects and users', {
           hint: 'list them with --dry-run, and confirm with --yes',
         });
-      const plan = await api('cleanUpStandby', { body: { dryRun: true, discard } });
+      const plan = await api('cleanUpStandby', { body: { dryRun: true, discard, acceptLoss } });
       const only = plan.items.flatMap(({ key, state }) => (state === 'planned' ? key : []));
       if (only.length === 0) return resultOf({ ...plan, dryRun: false });
       process.stderr.write(`${sections(plan).join('\n\n')}\n\n`);
       const question = `${actions(plan, 'This moves', 'It deletes').join(' ')} Continue?`;
       if (!(await interruptible('the clean-up', (signal) => confirm(question, signal))))
         throw new ArchipelagoError('cancelled', 'nothing was removed');
-      return resultOf(await api('cleanUpStandby', { body: { only, discard } }));
+      return resultOf(await api('cleanUpStandby', { body: { only, discard, acceptLoss } }));
     },
   };
 }

@@ -5,8 +5,15 @@
  * and its data has just been read from a backup of its source, which also has the settings and shares of its bucket.
  */
 import type { Leftover } from '../../../api/standby-cleanup.ts';
+import {
+  type BucketCensus,
+  describeRest,
+  planBucket,
+  UNKNOWN_BUCKET,
+  USED_BUCKET,
+} from '../../../backup/core/object-plan.ts';
 import { bucketFingerprints, type HeldName, shareFingerprints } from '../../../backup/objects/missing-objects.ts';
-import { ArchipelagoError, plural } from '../../../base/index.ts';
+import { ArchipelagoError } from '../../../base/index.ts';
 import {
   type BucketIdentity,
   type IndexCaller,
@@ -21,9 +28,6 @@ import type { TargetChecks } from './target.ts';
 
 /** Each search starts a process, which lists the target. */
 const SEARCHED_AT_ONCE = 20_000;
-const USED_BUCKET = 'the bucket itself was changed here, and stays';
-const UNKNOWN_BUCKET =
-  'no backup with its configuration and its shares was found in the target, so it was changed here or is the last copy';
 
 export interface BucketCleanupOptions {
   readonly files: IndexCaller;
@@ -42,14 +46,9 @@ export interface CopiedBucket extends BucketIdentity {
 /** `stays` also applies if only some of its objects go. */
 export type BucketVerdict = { readonly account: string; readonly stays: boolean; readonly removal?: Removal };
 
-interface Census {
+interface Census extends BucketCensus {
   readonly bucket: CopiedBucket;
-  isUsed: boolean;
-  isBackedUp: boolean;
-  copies: number;
   bytes: number;
-  written: number;
-  lastCopies: number;
   keepsManifest: boolean;
 }
 
@@ -124,18 +123,15 @@ export class BucketCleanup {
   }
 
   private decide(census: Census, needsSegments: boolean): BucketVerdict {
-    const { bucket, copies, bytes, isBackedUp } = census;
+    const { bucket, copies, bytes } = census;
     const { account, container } = bucket;
     if (!isRestored(bucket)) return { account, stays: true };
-    const segments = needsSegments ? 'a large object that stays may have its segments in it' : null;
-    const obstacle = isBackedUp ? segments : UNKNOWN_BUCKET;
-    const rest = describeRest(census) ?? (census.isUsed ? USED_BUCKET : null);
+    const { stays, ...plan } = planBucket(census, needsSegments);
     const name = `/${account}/${container}`;
     const fields = { key: `object:${name}`, kind: 'bucket', name, origin: 'restored', objects: copies, bytes } as const;
-    if (obstacle !== null || (copies === 0 && rest !== null))
-      return { account, stays: true, removal: { item: { ...fields, state: 'spared', reason: obstacle ?? rest } } };
-    const item: Leftover = { ...fields, state: 'planned', reason: rest };
-    return { account, stays: rest !== null, removal: { item, remove: () => this.remove(bucket, item) } };
+    const item: Leftover = { ...fields, ...plan };
+    const remove = () => this.remove(bucket, item);
+    return { account, stays, removal: plan.state === 'planned' ? { item, remove } : { item } };
   }
 
   private async remove(bucket: CopiedBucket, item: Leftover): Promise<void> {
@@ -182,12 +178,4 @@ export class BucketCleanup {
     const isUsed = record === null || isBucketUsed(record, copyAtMs);
     return { isUsed, searched: { account, container, name: '', fingerprints } };
   }
-}
-
-function describeRest({ written, lastCopies }: Pick<Census, 'written' | 'lastCopies'>): string | null {
-  const kept = [
-    written > 0 && `${plural(written, 'object')} that may have been written or locked here`,
-    lastCopies > 0 && `${plural(lastCopies, 'object')} of which no intact backup was found in the target`,
-  ].filter(Boolean);
-  return kept.length === 0 ? null : `it keeps ${kept.join(', and ')}`;
 }

@@ -10,6 +10,7 @@ import { AccountCleanup } from './accounts.ts';
 import { findCandidates, followedClusterOf } from './leftovers.ts';
 import { carryOut } from './removals.ts';
 import { listRestoredSettings } from './settings.ts';
+import { Survivors } from './survivors.ts';
 import { targetChecks } from './target.ts';
 import { VolumeCleanup } from './volumes.ts';
 
@@ -27,10 +28,14 @@ export function cleanupHandlers(cluster: ClusterAccess, options: Options) {
 async function cleanUp(
   cluster: ClusterAccess,
   options: Options,
-  { dryRun, only, discard }: Input<'cleanUpStandby'>['body'],
+  { dryRun, only, discard, acceptLoss }: Input<'cleanUpStandby'>['body'],
   job: JobControl,
 ): Promise<Cleanup> {
   const { registry } = cluster;
+  if (acceptLoss && discard.length === 0)
+    throw new ArchipelagoError('invalid-argument', '--i-accept-loss needs --discard', {
+      hint: 'name each volume or snapshot whose data you give up',
+    });
   await cluster.barrier();
   if (registry.awaitsAdoption)
     throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
@@ -48,7 +53,9 @@ async function cleanUp(
   };
   const retentionMs = registry.trash().retentionMs || DEFAULT_RETENTION_MS;
   const target = targetChecks(registry, options.backupProcesses, sourceId, job.signal);
-  const volumes = new VolumeCleanup(cluster, { target, discard: new Set(discard), retentionMs, onChecked });
+  const survivors = await Survivors.find(registry, options.config.clusterId);
+  const request = { discard: new Set(discard), acceptLoss };
+  const volumes = new VolumeCleanup(cluster, { ...request, target, survivors, retentionMs, onChecked });
   const accounts = sourceId === null ? null : new AccountCleanup(cluster, { ...options, target, sourceId, onChecked });
   const removals = await volumes.assess(await findCandidates(registry, options.config.clusterId));
   const names = new Set(removals.map(({ item }) => item.name));

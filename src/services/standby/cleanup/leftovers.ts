@@ -1,33 +1,23 @@
-/**
- * Finds the volumes and snapshots that switches have left, from the registry alone.
- *
- * A **witness** is a map whose data is also elsewhere: that of a restore or a clone when it appeared, or that of a last
- * backup. Each is the map of a snapshot, whose blocks no write changes in place. A volume with the root of a witness
- * therefore has its data. Merges leave such a root as it is (`volume/merge/unwritten.ts`).
- */
+/** Finds the volumes and snapshots that switches have left, and their witnesses, from the registry alone. */
 import type { Leftover } from '../../../api/standby-cleanup.ts';
+import { EMPTY_VERSION, type Witness } from '../../../backup/core/cleanup-plan.ts';
 import { BACKUP_BASE_LABEL, CLAIM_LABEL, DRILL_LABEL, type PageRef, REPLACED_LABEL } from '../../../base/index.ts';
 import { visitInSlices } from '../../../cluster/slices.ts';
 import { currentReplicas, type Registry, replicasOf, type VolumeRecord } from '../../../registry/index.ts';
 import { isInternal, isListed } from '../../volumes/filters.ts';
 import { findReplaced, localSourceOf } from '../replaced-volumes.ts';
 
-export interface Witness {
-  readonly root: PageRef | null;
-  readonly sizeBytes: number;
-  /** The volume's snapshots above this id may have other writes. */
-  readonly lastSnapshotId: number;
-  /** Set for a backup that the other site has not continued. It counts only while the target has it. */
-  readonly backup?: string;
-}
-
 export interface Candidate {
   readonly record: VolumeRecord;
   readonly origin: Leftover['origin'];
   readonly witnesses: readonly Witness[];
+  /** The backup of this volume from which the other site has continued. */
+  readonly continuedBackup?: string | undefined;
   /** Why it stays, whatever its data is. */
   readonly obstacle?: string | undefined;
 }
+
+export const versionOf = (root: PageRef | null) => (root ? `${root.generation}/${root.sequence}` : EMPTY_VERSION);
 
 /** Returns the followed cluster. A promoted standby has none, because what it has restored is in service. */
 export const followedClusterOf = ({ standby }: Registry) => (standby?.promotion === null ? standby.clusterId : null);
@@ -64,8 +54,9 @@ export async function findCandidates(registry: Registry, clusterId: string): Pro
     const origin = isListed(record) && !isInternal(record) && !record.trashed ? originOf(record) : null;
     if (origin === null) return;
     const isClaimed = origin === 'superseded' && CLAIM_LABEL in record.labels;
+    const continuedBackup = continued.get(record.id) ?? record.replaced?.backup;
     candidates.push({
-      ...{ record, origin, witnesses: witnessesOf(registry, record, origin, continued.get(record.id)) },
+      ...{ record, origin, continuedBackup, witnesses: witnessesOf(registry, record, origin, continuedBackup) },
       obstacle: isClaimed ? 'the next failback needs it to map its Kubernetes claim' : undefined,
     });
   });
@@ -76,11 +67,13 @@ function witnessesOf(
   registry: Registry,
   record: VolumeRecord,
   origin: Leftover['origin'],
-  continuedBackup = record.replaced?.backup,
+  continuedBackup: string | undefined,
 ): Witness[] {
   const { root, sizeBytes, reverted, restoredState } = record;
-  if (origin === 'drill') return reverted ? [] : [{ root, sizeBytes, lastSnapshotId: 0 }];
-  const own = restoredState ? [{ ...restoredState, lastSnapshotId: 0 }] : [];
+  if (origin === 'drill') return reverted ? [] : [{ version: versionOf(root), sizeBytes, lastSnapshotId: 0 }];
+  const own = restoredState
+    ? [{ version: versionOf(restoredState.root), sizeBytes: restoredState.sizeBytes, lastSnapshotId: 0 }]
+    : [];
   // The backups of a restored volume have writes that no successor has.
   const hasSuccessor = continuedBackup !== undefined || (origin === 'replaced' && record.replaced === undefined);
   if (!hasSuccessor) return own;
@@ -89,7 +82,7 @@ function witnessesOf(
       .filter(([key]) => key.startsWith(BACKUP_BASE_LABEL))
       .map(
         ([, backup]): Witness => ({
-          root,
+          version: versionOf(root),
           sizeBytes,
           lastSnapshotId: id,
           ...(backup !== continuedBackup && { backup }),

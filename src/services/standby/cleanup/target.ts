@@ -5,8 +5,8 @@ import type { Registry } from '../../../registry/index.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
 
 export interface TargetChecks {
-  /** `key` is the id of a backup, or the handle of its volume or snapshot. */
-  hasBackup(key: string): Promise<boolean>;
+  /** Returns the ids of the backups, and the handles of their volumes and snapshots. */
+  listBackups(): Promise<ReadonlySet<string>>;
   hasUser(accountId: string, name: string): Promise<boolean>;
   /** Returns the schedules in the site backups of the followed cluster. */
   listSchedules(): Promise<Holdings['schedules']>;
@@ -37,7 +37,7 @@ export function targetChecks(
     return listing;
   };
   return {
-    hasBackup: async (key) => (await holdings()).backups.has(key),
+    listBackups: async () => (await holdings()).backups,
     hasUser: async (accountId, name) => (await holdings()).users.has(`${accountId}:${name}`),
     listSchedules: async () => (await holdings()).schedules,
     async findMissing(names, readsData) {

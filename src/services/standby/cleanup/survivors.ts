@@ -1,0 +1,77 @@
+/** Finds where the data of a leftover may live on: in a successor in this cluster, or in backups. */
+import { handleOf } from '../../../backup/handles.ts';
+import { REPLACED_LABEL } from '../../../base/index.ts';
+import { visitInSlices } from '../../../cluster/slices.ts';
+import { isReplaced, type Registry, replicasOf, type VolumeRecord } from '../../../registry/index.ts';
+import { isListed } from '../../volumes/filters.ts';
+import type { Candidate } from './leftovers.ts';
+
+type Source = Pick<VolumeRecord, 'name' | 'createdAt'>;
+type Identity = { readonly clusterId: string; readonly id: string };
+
+const toHandle = ({ clusterId, id }: Identity) => handleOf(clusterId, id);
+
+export class Survivors {
+  private readonly registry: Registry;
+  private readonly clusterId: string;
+  /** The handles of the volumes that a followed replica or a promoted volume continues. */
+  private readonly continued = new Set<string>();
+  /** The handles of the volumes that have a restored copy, which may be old. */
+  private readonly restored = new Set<string>();
+  /** The followed and the promoted volumes. */
+  private readonly sources: Source[] = [];
+
+  private constructor(registry: Registry, clusterId: string) {
+    this.registry = registry;
+    this.clusterId = clusterId;
+  }
+
+  static async find(registry: Registry, clusterId: string): Promise<Survivors> {
+    const survivors = new Survivors(registry, clusterId);
+    const { standby } = registry;
+    for (const { replica, lineage } of standby === null ? [] : replicasOf(registry.replicas(), standby)) {
+      const { settings } = replica;
+      const source = { clusterId: replica.clusterId, id: replica.volumeId };
+      // A promoted replica goes with the first backup of its volume.
+      if (replica.state === 'current')
+        survivors.add(settings, [source, settings.restoredFrom, ...(lineage?.predecessors ?? [])]);
+    }
+    await visitInSlices(registry.sortedRecords(), (record) => {
+      const { kind, restoredFrom, restoredState, lineage } = record;
+      if (kind !== 'volume' || restoredFrom === undefined || !isListed(record) || isReplaced(record)) return;
+      survivors.restored.add(toHandle(restoredFrom));
+      // Version 0.6.0 recorded no state, so its volume may be a promoted one.
+      if (restoredState?.isPromoted !== false) survivors.add(record, [restoredFrom, ...(lineage?.predecessors ?? [])]);
+    });
+    return survivors;
+  }
+
+  /** Returns whether it has a successor here, and the keys under which a target may have it or its source. */
+  of({ record, origin, continuedBackup }: Omit<Candidate, 'witnesses'>) {
+    const { id, kind, labels, restoredFrom: source } = record;
+    if (origin === 'replica' || (origin === 'drill' && kind === 'volume')) return this.ofReplica(record);
+    const own = handleOf(this.clusterId, String(id));
+    const sourceKeys = source ? [source.backup, toHandle(source)] : [];
+    if (kind === 'snapshot') return { hasSuccessor: false, backupKeys: [...sourceKeys, own] };
+    if (origin === 'restored') return { hasSuccessor: false, backupKeys: sourceKeys };
+    const successor = labels[REPLACED_LABEL] ?? '';
+    const hasSuccessor = this.continued.has(own) || this.continued.has(successor) || this.restored.has(successor);
+    // The restore of a successor may have failed because its backup is damaged, so only the copy's own one counts.
+    const successorKeys = continuedBackup === undefined ? [] : [continuedBackup, successor];
+    return { hasSuccessor, backupKeys: [...sourceKeys.slice(0, 1), ...successorKeys] };
+  }
+
+  private ofReplica({ name, createdAt, replica: own, originId }: VolumeRecord) {
+    const replica = own ?? (originId === null ? undefined : this.registry.byId(originId)?.replica);
+    // Once a newer replica has displaced its origin, only its name links a drill to the followed volume.
+    const isSource = (each: Source) => name.startsWith(each.name) && each.createdAt <= createdAt;
+    if (replica === undefined) return { hasSuccessor: this.sources.some(isSource), backupKeys: [] };
+    const source = handleOf(replica.clusterId, replica.volumeId);
+    return { hasSuccessor: this.continued.has(source), backupKeys: [replica.backup, source] };
+  }
+
+  private add(source: Source, identities: readonly (Identity | null)[]): void {
+    this.sources.push(source);
+    for (const identity of identities) if (identity !== null) this.continued.add(toHandle(identity));
+  }
+}
