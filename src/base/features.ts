@@ -26,6 +26,8 @@ export const FEATURES = {
   sealedFiles: 8,
   /** The object index of an encrypted store salts its pages, so that its root's checksum discloses nothing. */
   saltedIndexPages: 8,
+  /** A volume that is unwritten since its backup or restore is merged, and still counts as unwritten. */
+  contentRoots: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

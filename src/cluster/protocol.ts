@@ -7,7 +7,7 @@ import type { AuditView, ClientView, ClusterView, HealthView, MembersView } from
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { GcView } from '../api/gc.ts';
 import type { NodeProbes } from '../api/probes.ts';
-import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
+import { type Epoch, type ErrorBody, FEATURES, type LivenessEpoch, type PageRef, type VolumeId } from '../base/index.ts';
 import type { DiskCacheStatus, ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';
@@ -263,6 +263,8 @@ const VOLUME_METHODS = {
   check: method<ById & TaskName, CheckResult>(SCAN),
   /** Returns the root of the volume's current map. */
   root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
+  /** Returns the volume's content roots, oldest first, and then its root. */
+  roots: method<ById, (PageRef | null)[]>({ ...OPERATION, idempotent: true, level: FEATURES.contentRoots }),
   diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true, replyBytes: 1 << 20 }),
   /** `record` is that of the object index. */
   checkIndex: method<{ record: VolumeRecord; roles: UserRoles } & TaskName, IndexReport>({

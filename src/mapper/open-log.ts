@@ -140,6 +140,9 @@ export abstract class OpenLog<Change extends ContentChange> {
       this.live = applyGenerations(this.live, everything);
       this.record(everything, null);
     }
+    // Such a log may also lack the record of a change in place.
+    if (!isClean && this.contentRoots.length > 0 && mayLackMarks(takeover, found))
+      this.record({ kind: 'contentChanged' }, null);
     this.live = applyGenerations(this.live, change);
     if (this.hasUnclean)
       log.info(
@@ -199,6 +202,11 @@ export abstract class OpenLog<Change extends ContentChange> {
   /** The last writer that was appended to the journal, whether or not that is durable. */
   get writer(): WriterRecord | null {
     return this.live.writer ?? null;
+  }
+
+  /** The snapshot roots whose data the content still has after merges, oldest first. */
+  get contentRoots(): readonly PageRef[] {
+    return this.live.contentRoots ?? [];
   }
 
   /** Records that all block objects of unclean generations that the map references are fenced. */

@@ -1,4 +1,5 @@
 /** The map of a volume that this node owns, from block index to block object. A log records its changes. */
+import type { PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import type { EntryChange } from './core/types.ts';
 import type { BudgetedMap, DirtyBudget } from './dirty-budget.ts';
@@ -43,6 +44,12 @@ export class OpenMap extends OpenLog<EntryChange> implements BudgetedMap {
       (map?.pages ?? options.warm)?.close();
       throw error;
     }
+  }
+
+  /** The root, while the map equals a snapshot. Only a root from before the last snapshot point has no live objects. */
+  get snapshotRoot(): PageRef | null {
+    const root = this.pages.tree.hasDirty ? null : this.pages.tree.cleanRoot;
+    return root === null || this.isLive(root.generation) ? null : root;
   }
 
   get reclaimableBytes(): number {

@@ -18,7 +18,7 @@ export interface RemovedVolume {
 export interface RemovalOptions {
   /** Moves the volume to the trash. Without it, the removal is permanent. */
   readonly trash?: { readonly removedAt: string; readonly retentionMs: number };
-  /** With `trash`: the removal fails with `conflict` unless the map has this root. */
+  /** With `trash`: the removal fails with `conflict` unless this is the map's root or a content root. */
   readonly unchanged?: { readonly root: PageRef | null };
 }
 
@@ -35,7 +35,7 @@ export function removeVolume(
       refuseClients(volume.record, volume.clients + otherClients());
       if (trash === undefined) return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
       const isDrained = served !== null && (await drainForTrash(served));
-      if (unchanged && !(isDrained && samePage(await mapOf(served).checkpoint(), unchanged.root)))
+      if (unchanged && !(isDrained && (await hasDataOf(served, unchanged.root))))
         throw new ArchipelagoError('conflict', `volume '${volume.record.name}' may have been written since its check`);
       return context.registry.propose<'trash'>({ type: 'trash', id, epoch, isDrained, ...trash, blocks });
     };
@@ -68,6 +68,11 @@ export function removeVolume(
     });
     return { blocks };
   });
+}
+
+async function hasDataOf(served: ServedVolume, root: PageRef | null): Promise<boolean> {
+  const map = mapOf(served);
+  return [await map.checkpoint(), ...map.contentRoots].some((each) => samePage(each, root));
 }
 
 /** Does what a release requires. Returns false if the store cannot take a checkpoint. */

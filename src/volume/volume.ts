@@ -18,7 +18,7 @@ import { OwnershipLease, type SealCheck } from './lease.ts';
 import { IoBudget, type IoGrant, type Tokens } from './limits/io-budget.ts';
 import { changeRefusal, isRestricted } from './locks.ts';
 import type { VolumeRecords } from './merge/base-users.ts';
-import { createMergePolicy } from './merge/policy.ts';
+import { createMergePolicy, recordsContentRoots } from './merge/policy.ts';
 import { FollowWriter, type Writer, WritingClients } from './ownership/first-writes.ts';
 import { handOverVolume } from './ownership/handover.ts';
 import { CLOSE_DELAY_MS, CLOSE_WITHIN_MS, Closing, openMap } from './ownership/opening.ts';
@@ -456,6 +456,7 @@ export class Volume {
       isOnDamageRecord: context.isOnDamageRecord,
       damage: context.damage,
       mergePolicy: createMergePolicy(context, this.records, this.record.id, map.pages, checkpoint),
+      recordsContentRoots: () => recordsContentRoots(context),
       fencing: { clock: context.clock, log, pacer: context.fencePacer },
       meter: context.meter ?? null,
       blockBudget: context.blockBudget,

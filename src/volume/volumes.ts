@@ -435,11 +435,17 @@ export class Volumes implements DeviceDirectory {
   async root(id: VolumeId): Promise<PageRef | null> {
     const record = this.records.get(id);
     if (record?.kind === 'snapshot') return record.root;
+    return (await this.roots(id)).at(-1) ?? null;
+  }
+
+  /** Returns the content roots of a volume, oldest first, and then the root of its map. All have the same data. */
+  roots(id: VolumeId): Promise<(PageRef | null)[]> {
     // A handover must account for every checkpoint, so they are serialized.
     return this.withOpenVolume(id, (volume) =>
       volume.exclusively(async () => {
         const { owned } = await volume.own(ATTACH_TIMEOUT_MS);
-        return (await owned?.map.checkpoint()) ?? null;
+        const root = (await owned?.map.checkpoint()) ?? null;
+        return [...(owned?.map.contentRoots ?? []), root];
       }),
     );
   }

@@ -41,6 +41,7 @@ class Host {
   readonly pauses = vi.spyOn(this.limiter, 'pause');
   readonly volumes: Volumes;
   damagedIndex: number | null = null;
+  level = LATEST_LEVEL;
   private readonly devices = new Map<string, Device>();
 
   constructor() {
@@ -60,6 +61,7 @@ class Host {
       node: 'a',
       livenessEpoch: () => livenessEpoch,
       registry: { propose },
+      level: () => this.level,
       blockStore: this.store,
       takeovers: new Turns(),
       pageCache: new PageCache(),
@@ -128,6 +130,11 @@ class Host {
 
   root(name: string) {
     return this.volumes.root(this.record(name).id);
+  }
+
+  /** Returns true if the volume counts as unwritten since the snapshot with this root. */
+  async hasDataOf(name: string, { root }: Pick<VolumeRecord, 'root'>): Promise<boolean> {
+    return (await this.volumes.roots(this.record(name).id)).some((each) => samePage(each, root));
   }
 
   async close(name: string): Promise<void> {
@@ -382,8 +389,9 @@ test.each([
   ['a running backup', { [BACKUP_SESSION_LABEL]: 'a/1' }, 'a write'],
   ['the last backup', { [`${BACKUP_BASE_LABEL}target`]: 'id' }, 'a write'],
   ['the last backup', { [`${BACKUP_BASE_LABEL}target`]: 'id' }, 'its removal'],
-])('a volume keeps the root of %s (%j) until %s', async (_, labels, end) => {
+])('at level 7, a volume keeps the root of %s (%j) until %s', async (_, labels, end) => {
   const host = await Host.withImage();
+  host.level = 7;
   await host.write('source', 0, 2, 40 * SUB);
   await host.snapshot('source', 'backup');
   host.label('backup', labels);
@@ -398,8 +406,9 @@ test.each([
   expect(await host.usedBytes()).toBeGreaterThanOrEqual(before + (64 - 40) * SUB);
 });
 
-test("a volume keeps the root of a backup's snapshot that has no label yet", async () => {
+test("at level 7, a volume keeps the root of a backup's snapshot that has no label yet", async () => {
   const host = await Host.withImage();
+  host.level = 7;
   const name = backupSnapshotName('source', '0123456789abcdef');
   await host.write('source', 0, 2, 40 * SUB);
   await host.snapshot('source', name);
@@ -407,22 +416,79 @@ test("a volume keeps the root of a backup's snapshot that has no label yet", asy
   expect(await host.root('source')).toEqual(host.record(name).root);
 });
 
-test('a job that is backed up at once postpones its merges only until they are overdue', async () => {
+test.each([
+  [LATEST_LEVEL, 2],
+  [7, 4],
+])('at level %i, a job that is backed up at once takes at most %i times its size', async (level, factor) => {
   const host = await Host.withImage(1);
-  const keptRoots: boolean[] = [];
+  host.level = level;
+  const unwritten: boolean[] = [];
+  const usedBytes: number[] = [];
   for (let night = 0; night < 9; night++) {
     await host.write('source', 0, 2 + night, (60 - night) * SUB);
     await host.snapshot('source', `night-${night}`);
     host.label(`night-${night}`, { [`${BACKUP_BASE_LABEL}target`]: 'id' });
     await host.remove(night === 0 ? 'image' : `night-${night - 1}`);
     await host.wait(2);
-    keptRoots.push(samePage(await host.root('source'), host.record(`night-${night}`).root));
+    unwritten.push(await host.hasDataOf('source', host.record(`night-${night}`)));
     await host.collect();
-    // Without a merge, the objects of up to eight nights would stay.
-    expect(await host.usedBytes()).toBeLessThan(4 * BLOCK);
+    usedBytes.push(await host.usedBytes());
   }
-  expect(keptRoots.slice(0, 3)).toEqual([true, true, false]);
+  // Without a merge, the objects of up to eight nights would stay.
+  expect(Math.max(...usedBytes)).toBeLessThanOrEqual(factor * BLOCK);
+  expect(unwritten.indexOf(false)).toBe(level === 7 ? 2 : -1);
   expect(await host.changed('source')).toEqual([...Array(60).keys()]);
+});
+
+/** The volume 'source' is unwritten since its snapshot 'backup', and a merge has changed its map. */
+async function mergedAfterBackup() {
+  const host = await Host.withImage();
+  await host.write('source', 2 * BLOCK, 2);
+  await host.write('source', 0, 2, 40 * SUB);
+  await host.snapshot('source', 'backup');
+  await host.wait(1);
+  const backup = host.record('backup');
+  expect(await host.root('source')).not.toEqual(backup.root);
+  expect(await host.hasDataOf('source', backup)).toBe(true);
+  return { host, backup, id: host.record('source').id };
+}
+
+test.each([
+  ['a write in place', (host: Host) => host.write('source', 50 * SUB, 3)],
+  [
+    'a discard in place',
+    async (host: Host) => submit(await host.device('source'), IO_ZERO, 50 * SUB, new Uint8Array(SUB)),
+  ],
+  ['a write to another block', (host: Host) => host.write('source', BLOCK, 3)],
+  ['a shrink', (host: Host) => host.volumes.resize(host.record('source').id, { sizeBytes: BLOCK, shrink: true, force: true })],
+])('a content root survives its owner, until %s', async (_, change) => {
+  const { host, backup } = await mergedAfterBackup();
+  await host.close('source');
+  expect(await host.hasDataOf('source', backup)).toBe(true);
+  await change(host);
+  expect(await host.hasDataOf('source', backup)).toBe(false);
+  await host.close('source');
+  await host.wait(1);
+  expect(await host.hasDataOf('source', backup)).toBe(false);
+});
+
+test('a volume has the data of each snapshot between its merges', async () => {
+  const { host, backup } = await mergedAfterBackup();
+  await host.snapshot('source', 'later');
+  const later = host.record('later');
+  await host.remove('image', 'backup', 'later');
+  await host.wait(1);
+  const roots = await host.volumes.roots(host.record('source').id);
+  expect(roots).toEqual([backup.root, later.root, expect.not.objectContaining(later.root!)]);
+});
+
+test.each([false, true])('a removal that requires a content root notices a write in place: %s', async (isWritten) => {
+  const { host, backup, id } = await mergedAfterBackup();
+  if (isWritten) await host.write('source', 50 * SUB, 3);
+  await host.close('source');
+  const options = { trash: { removedAt: NOON, retentionMs: 1000 }, unchanged: { root: backup.root } };
+  const removal = host.volumes.removeVolume(id, options);
+  await (isWritten ? expect(removal).rejects.toThrow('may have been written') : removal);
 });
 
 test.each([
@@ -430,9 +496,10 @@ test.each([
   ['a promotion', IO_WRITE, BLOCK, BLOCKS - 1],
   ['a promotion', IO_ZERO, BLOCK, BLOCKS - 1],
 ] as const)(
-  'the volume of %s keeps its root until a request of kind %i with %i bytes',
+  'at level 7, the volume of %s keeps its root until a request of kind %i with %i bytes',
   async (kind, io, length, merged) => {
     const host = await Host.withImage();
+    host.level = 7;
     await host.touch('source', 3);
     await host.snapshot('source', 'replica');
     host.clone('replica', 'vm');

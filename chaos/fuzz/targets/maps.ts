@@ -101,8 +101,8 @@ function checkNextHeaders(header: VolumeHeader): void {
   const next = { ...header, segment: header.segment === MAX_SEGMENT ? MAX_SEGMENT : header.segment + 1 };
   for (const each of [next, applyGenerations(next, { kind: 'takeover', generation: NEXT_GENERATION })])
     if (each.namingGeneration > 0) {
-      // A header with a writer always has regions.
-      const expected = each.writer ? { ...each, regions: regionsOf(each) } : each;
+      // A header of version 3 always has regions.
+      const expected = each.writer || each.contentRoots ? { ...each, regions: regionsOf(each) } : each;
       assert.deepEqual(decodeHeader(encodeHeader(VOLUME, EPOCH, each), VOLUME).header, expected);
     }
 }
@@ -120,6 +120,7 @@ export function fuzzHeader(mutator: Mutator): void {
     uncleanGenerations: liveGenerations.slice(0, -1),
     ...(mutator.chance(0.6) && { regions: { hot: [0, 8, 64, 72], unfenced: [16, 32] } }),
     ...(mutator.chance(0.4) && { writer: sampleWriter(mutator) }),
+    ...(mutator.chance(0.3) && { contentRoots: [ROOT] }),
   });
   const { header } = decodeHeader(mutator.bytes(seal(mutator.bytes(sample), 8), 0.05), VOLUME);
   mustSucceed(() => checkNextHeaders(header));
@@ -133,7 +134,8 @@ function sampleChange(mutator: Mutator): LoggedChange {
     { kind: 'plain', index, generation },
     { kind: 'naming', generation, closeOthers: mutator.chance(0.5) },
     { kind: 'takeover', generation },
-    { kind: 'fenced' },
+    { kind: mutator.pick(['fenced', 'contentChanged']) },
+    { kind: 'contentRoot', root: { ...ROOT, generation } },
     { kind: 'writer', writer: sampleWriter(mutator) },
     { kind: mutator.pick(['hot', 'cold']), first: index, end: index + 8 },
     { kind: 'keys', bytes: Buffer.from('keys') },

@@ -5,7 +5,7 @@
  *      4  2  version
  *      6  2  flags: bit 0 the map has a root
  *      8  4  total length, including the checksum
- *     12  4  zero
+ *     12  4  number of content roots; zero below version 3
  *     16  8  volume id
  *     24  8  epoch of the owner that wrote it
  *     32 32  root page: generation (8), sequence (8), blocks (8), checksum (4), zero (4); all zero without a root
@@ -23,7 +23,8 @@
  *         4  number of unfenced ranges
  *            hot, then unfenced ranges, ascending: first block (8), block after the last (8)
  *
- * Version 3 is for a log with a writer. It is like version 2, with the record of `writer.ts` before the checksum.
+ * Version 3 is for a log with content roots or a writer. It is like version 2, and has before the checksum the roots of
+ * `content-roots.ts`, and then the record of `writer.ts` if there is a writer.
  *
  * In every version, the magic, version and length are at these offsets, and the checksum is last.
  */
@@ -39,13 +40,14 @@ import {
   writeCounter,
 } from '../../base/index.ts';
 import { type BlockRanges, MAX_RANGES } from './block-ranges.ts';
+import { CONTENT_ROOT_BYTES, MAX_CONTENT_ROOTS, readContentRoot, writeContentRoot } from './content-roots.ts';
 import { regionsOf } from './live.ts';
 import { INDEX_LIMIT } from './page.ts';
 import type { VolumeHeader } from './types.ts';
 import { readWriter, writerBytes, writeWriter } from './writer.ts';
 
 const HEADER_VERSION = 3;
-const VERSION_WITHOUT_WRITER = 2;
+const VERSION_WITH_REGIONS = 2;
 const VERSION_WITHOUT_REGIONS = 1;
 const MAGIC = 0x41725668;
 const LISTS_AT = 96;
@@ -62,21 +64,24 @@ export interface StoredHeader {
 }
 
 export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeader): Uint8Array {
-  const { root, writer, liveGenerations: live, uncleanGenerations: unclean } = header;
-  const regions = writer ? regionsOf(header) : header.regions;
+  const { root, writer, contentRoots = [], liveGenerations: live, uncleanGenerations: unclean } = header;
+  const isLatest = writer !== undefined || contentRoots.length > 0;
+  const regions = isLatest ? regionsOf(header) : header.regions;
   assert(live.includes(header.namingGeneration), 'the naming generation is live');
   assert(isAscending(live) && isAscending(unclean), 'generations are listed in ascending order');
   assert(header.segment <= MAX_SEGMENT, 'the segment number can be incremented');
   assert(!regions || (areValidRanges(regions.hot) && areValidRanges(regions.unfenced)), 'regions are in order');
   const bounds = regions ? [...regions.hot, ...regions.unfenced] : [];
   const listBytes = (live.length + unclean.length + bounds.length + (regions ? 1 : 0)) * 8;
-  const length = LISTS_AT + listBytes + (writer ? writerBytes(writer) : 0) + CHECKSUM_BYTES;
+  const restBytes = contentRoots.length * CONTENT_ROOT_BYTES + (writer ? writerBytes(writer) : 0);
+  const length = LISTS_AT + listBytes + restBytes + CHECKSUM_BYTES;
   const bytes = new Uint8Array(length);
   const view = viewOf(bytes);
   view.setUint32(0, MAGIC);
-  view.setUint16(4, writer ? HEADER_VERSION : regions ? VERSION_WITHOUT_WRITER : VERSION_WITHOUT_REGIONS);
+  view.setUint16(4, isLatest ? HEADER_VERSION : regions ? VERSION_WITH_REGIONS : VERSION_WITHOUT_REGIONS);
   view.setUint16(6, root === null ? 0 : FLAG_ROOT);
   view.setUint32(8, length);
+  view.setUint32(12, contentRoots.length);
   writeCounter(view, 16, volume);
   writeCounter(view, 24, epoch);
   if (root !== null) {
@@ -106,6 +111,7 @@ export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeade
     writeCounter(view, at, bound);
     at += 8;
   }
+  for (const each of contentRoots) at = writeContentRoot(view, at, each);
   if (writer) at = writeWriter(view, at, writer);
   assert(at === length - CHECKSUM_BYTES, 'a header fills its bytes');
   view.setUint32(at, crc32(bytes.subarray(0, at)));
@@ -183,13 +189,16 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
 function decodeRest(
   view: DataView,
   at: number,
-  hasWriter: boolean,
+  isLatest: boolean,
   volume: VolumeId,
-): Pick<VolumeHeader, 'regions' | 'writer'> {
+): Pick<VolumeHeader, 'regions' | 'writer' | 'contentRoots'> {
   const hotCount = view.getUint32(at);
   const unfencedCount = view.getUint32(at + 4);
-  const endBytes = at + 8 + (hotCount + unfencedCount) * 16;
+  const rootCount = isLatest ? view.getUint32(12) : 0;
+  const rootsAt = at + 8 + (hotCount + unfencedCount) * 16;
+  const endBytes = rootsAt + rootCount * CONTENT_ROOT_BYTES;
   const checksumAt = view.byteLength - CHECKSUM_BYTES;
+  const hasWriter = isLatest && (rootCount === 0 || endBytes < checksumAt);
   const writer = hasWriter ? readWriter(view, endBytes, checksumAt) : undefined;
   if (writer === null) throw damaged(volume, 'has an invalid record of a writer');
   if (Math.max(hotCount, unfencedCount) > MAX_RANGES || checksumAt !== endBytes + (writer ? writerBytes(writer) : 0))
@@ -200,7 +209,13 @@ function decodeRest(
     return bounds;
   };
   const regions = { hot: list(at + 8, hotCount), unfenced: list(at + 8 + hotCount * 16, unfencedCount) };
-  return { regions, ...(writer && { writer }) };
+  if (rootCount > MAX_CONTENT_ROOTS) throw damaged(volume, `has ${rootCount} content roots`);
+  const contentRoots = Array.from({ length: rootCount }, (_, place) => {
+    const root = readContentRoot(view, rootsAt + place * CONTENT_ROOT_BYTES);
+    if (root === null) throw damaged(volume, 'has an invalid content root');
+    return root;
+  });
+  return { regions, ...(writer && { writer }), ...(rootCount > 0 && { contentRoots }) };
 }
 
 function areValidRanges(bounds: BlockRanges): boolean {

@@ -63,6 +63,8 @@
  *     13  fenced below: index (8)
  *     14  partial: index (8), the entry in extent form
  *     15  writer: the record of `writer.ts`
+ *     16  content root: the root of `content-roots.ts`
+ *     17  content changed: no content root remains
  *
  * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
  * is last.
@@ -77,6 +79,7 @@ import {
   viewOf,
   writeCounter,
 } from '../../base/index.ts';
+import { CONTENT_ROOT_BYTES, writeContentRoot } from './content-roots.ts';
 import { type BlockEntry, hasBitmapForm } from './entry.ts';
 import { BITMAP_FORM_BYTES, baseIndexOf, extentFormBytes, writeBitmapForm, writeExtentForm } from './entry-codec.ts';
 import { INDEX_LIMIT } from './page.ts';
@@ -106,6 +109,8 @@ export const RECORD_COLD = 12;
 export const RECORD_FENCED_BELOW = 13;
 export const RECORD_EXTENTS = 14;
 export const RECORD_WRITER = 15;
+export const RECORD_CONTENT_ROOT = 16;
+export const RECORD_CONTENT_CHANGED = 17;
 /** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
 export const RECORD_BYTES: readonly (number | undefined)[] = [
   undefined,
@@ -124,6 +129,8 @@ export const RECORD_BYTES: readonly (number | undefined)[] = [
   9,
   9,
   1 + WRITER_FIXED_BYTES,
+  1 + CONTENT_ROOT_BYTES,
+  1,
 ];
 const RECORD_BYTES_MAX = 41;
 
@@ -314,8 +321,13 @@ export class FrameWriter {
       case 'takeover':
         this.addNumbers(RECORD_TAKEOVER, change.generation, -1);
         break;
+      case 'contentRoot':
+        view.setUint8(at, RECORD_CONTENT_ROOT);
+        this.at = writeContentRoot(view, at + 1, change.root);
+        break;
       case 'fenced':
-        view.setUint8(at, RECORD_FENCED);
+      case 'contentChanged':
+        view.setUint8(at, change.kind === 'fenced' ? RECORD_FENCED : RECORD_CONTENT_CHANGED);
         this.at = at + 1;
         break;
       case 'hot':

@@ -4,12 +4,19 @@
  */
 import { assert, type Generation, unreachable } from '../../base/index.ts';
 import { ALL_BLOCKS, NO_BLOCKS, unite, withoutRange, withRange } from './block-ranges.ts';
+import { withContentRoot } from './content-roots.ts';
 import type { GenerationChange, MapChange, RegionChange, Regions, VolumeHeader } from './types.ts';
 
-/** The header fields that describe generations and the writer. */
+/** The header fields that describe generations, the writer and the content roots. */
 export type LiveState = Pick<
   VolumeHeader,
-  'namingGeneration' | 'liveGenerations' | 'uncleanGenerations' | 'nextPageSequence' | 'regions' | 'writer'
+  | 'namingGeneration'
+  | 'liveGenerations'
+  | 'uncleanGenerations'
+  | 'nextPageSequence'
+  | 'regions'
+  | 'writer'
+  | 'contentRoots'
 >;
 
 /**
@@ -41,6 +48,12 @@ export function applyGenerations<State extends LiveState>(state: State, change: 
       return asFenced(state);
     case 'writer':
       return { ...state, writer: change.writer };
+    case 'contentRoot':
+      return { ...state, contentRoots: withContentRoot(state.contentRoots ?? [], change.root) };
+    case 'contentChanged': {
+      const { contentRoots: _, ...rest } = state;
+      return rest as State;
+    }
     case 'hot':
     case 'cold':
     case 'fencedBelow':

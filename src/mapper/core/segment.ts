@@ -12,6 +12,7 @@ import {
   type VolumeId,
   viewOf,
 } from '../../base/index.ts';
+import { readContentRoot } from './content-roots.ts';
 import { extentFormBytes, fromBitmapForm, readExtentForm } from './entry-codec.ts';
 import {
   CHECKSUM_BYTES,
@@ -25,6 +26,8 @@ import {
   RECORD_ABSENT,
   RECORD_BYTES,
   RECORD_COLD,
+  RECORD_CONTENT_CHANGED,
+  RECORD_CONTENT_ROOT,
   RECORD_EXTENTS,
   RECORD_FENCED,
   RECORD_FENCED_BELOW,
@@ -229,6 +232,13 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number, frameEnd
       if (writer === null) throw damaged(segment, at, 'has an invalid record of a writer');
       return { kind: 'writer', writer };
     }
+    case RECORD_CONTENT_ROOT: {
+      const root = readContentRoot(view, at + 1);
+      if (root === null) throw damaged(segment, at, 'has an invalid content root');
+      return { kind: 'contentRoot', root };
+    }
+    case RECORD_CONTENT_CHANGED:
+      return { kind: 'contentChanged' };
     case RECORD_FENCED:
       return { kind: 'fenced' };
     case RECORD_HOT:

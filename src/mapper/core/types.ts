@@ -24,6 +24,8 @@ export interface VolumeHeader {
   readonly regions?: Regions;
   /** Absent until a client has written at feature level 8. */
   readonly writer?: WriterRecord;
+  /** The snapshot roots whose data the map still has after merges, oldest first. Absent if there is none. */
+  readonly contentRoots?: readonly PageRef[];
 }
 
 /** The parts of a volume in which writes may be in flight. Each set may have more blocks than necessary. */
@@ -58,11 +60,18 @@ export type MapChange =
   | { readonly kind: 'fenced' }
   /** A new term begins. */
   | { readonly kind: 'writer'; readonly writer: WriterRecord }
+  /** The map has the data of this root, and merges are about to change it. */
+  | { readonly kind: 'contentRoot'; readonly root: PageRef }
+  /** The data is about to change, which ends all content roots. */
+  | { readonly kind: 'contentChanged' }
   | RegionChange;
 
-/** A change of the generations, their regions or the writer, which affects no entry. */
+/** A change of the generations, their regions, the writer or the content roots, which affects no entry. */
 export type GenerationChange =
-  | Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'fenced' | 'writer' }>
+  | Extract<
+      MapChange,
+      { readonly kind: 'naming' | 'takeover' | 'fenced' | 'writer' | 'contentRoot' | 'contentChanged' }
+    >
   | RegionChange;
 /** A change of entries. */
 export type EntryChange = Exclude<MapChange, GenerationChange>;
@@ -96,7 +105,8 @@ export type LoggedChange = MapChange | KeysChange;
 
 export function changesGenerations(change: LoggedChange): change is GenerationChange {
   const { kind } = change;
-  return kind === 'naming' || kind === 'takeover' || kind === 'fenced' || kind === 'writer' || changesRegions(change);
+  if (kind === 'writer' || kind === 'contentRoot' || kind === 'contentChanged') return true;
+  return kind === 'naming' || kind === 'takeover' || kind === 'fenced' || changesRegions(change);
 }
 
 export function changesRegions(change: LoggedChange): change is RegionChange {

@@ -277,6 +277,7 @@ export function serviceMethods(
     groupStep: (request) => data().volumes.groups.serve(request),
     mergeBlocks: ({ id, blocks }) => data().volumes.mergeBlocks(id, blocks),
     root: ({ id }) => data().volumes.root(id),
+    roots: ({ id }) => data().volumes.roots(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => [...data().volumes.stats(ids), ...data().clients.awaitedClients(ids)],
     load: (query) => ({ ...data().volumes.loads.windows.report(query), ...data().diskCache.sample() }),

@@ -1,6 +1,6 @@
 /** Describes the volumes of this cluster for a restore, which compares them with its backups. */
 import type { PresentVolume } from '../../api/volumes/descriptions.ts';
-import { ArchipelagoError, type PageRef } from '../../base/index.ts';
+import { ArchipelagoError, type PageRef, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { samePage } from '../../mapper/index.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
@@ -26,9 +26,15 @@ export function describeCopies(cluster: ClusterAccess, clusterId: string, after?
   return Promise.all(page.map(async (record) => describePresent(registry, record, await wasWritten(cluster, record))));
 }
 
-/** Reads the roots of the maps whose data a volume has, at its owner, after all writes so far. */
-export function readRoots(cluster: ClusterAccess, { id }: VolumeRecord): Promise<(PageRef | null)[] | ArchipelagoError> {
-  const rootsAtOwner = async (volume: VolumeRecord) => [await cluster.atNode(cluster.ownerOf(volume), 'root', { id })];
+/** Reads the roots whose data a volume has at its owner, after all writes so far. Merges keep the first. */
+export function readRoots(
+  cluster: ClusterAccess,
+  { id }: VolumeRecord,
+): Promise<(PageRef | null)[] | ArchipelagoError> {
+  const rootsAtOwner = async (volume: VolumeRecord) =>
+    supports(cluster.registry.level, 'contentRoots')
+      ? cluster.atNode(cluster.ownerOf(volume), 'roots', { id })
+      : [await cluster.atNode(cluster.ownerOf(volume), 'root', { id })];
   return cluster
     .followOwner(() => cluster.find(`id:${id}`), rootsAtOwner)
     .catch((cause: unknown) => ArchipelagoError.from(cause, 'reading the map'));

@@ -1,5 +1,5 @@
 /** What the merges of one volume need to know about the cluster, and what they ask of it. */
-import type { VolumeId } from '../../base/index.ts';
+import { supports, type VolumeId } from '../../base/index.ts';
 import type { PagedTree } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
 import type { VolumeContext } from '../context.ts';
@@ -12,6 +12,9 @@ import { findUnwrittenSince, isOverdue } from './unwritten.ts';
 const MAX_HEADROOM_BYTES = 4 * 2 ** 30;
 /** The share of the headroom that stays free even of merges that free space, in case GC has stopped. */
 const GUEST_SHARE = 1 / 16;
+
+export const recordsContentRoots = ({ level }: Pick<VolumeContext, 'level'>) =>
+  supports(level?.() ?? 0, 'contentRoots');
 
 /** Returns null if merging is disabled. `checkpoint` writes a checkpoint of the volume's map. */
 export function createMergePolicy(
@@ -30,6 +33,7 @@ export function createMergePolicy(
     rateLimiter,
     async select(candidates) {
       const selected = await users.findUnshared(withoutSources(candidates, (source) => isDamaged(context, source)));
+      if (recordsContentRoots(context)) return selected;
       const volume = records.get(id);
       const since = selected.length > 0 && volume ? findUnwrittenSince(records, volume, pages) : null;
       if (since === null || (since.kind === 'snapshot' && selected.some(isOverdue))) return selected;

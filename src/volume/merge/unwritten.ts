@@ -1,7 +1,6 @@
 /**
- * `standby cleanup` and `backup restore --replace-older` compare map roots to find out whether a volume was written
- * since its last backup, its restore or its drill. A merge changes the root too, so it waits for the next write,
- * unless it is overdue.
+ * Below feature level 8, a log cannot record content roots (`serving/content-roots.ts`). A merge would then make an
+ * unwritten volume look written, so it waits for the next write, unless it is overdue. This file goes with that level.
  */
 import { BACKUP_SESSION_LABEL, DRILL_LABEL } from '../../base/index.ts';
 import { type PagedTree, samePage, UNITS } from '../../mapper/index.ts';

@@ -27,6 +27,7 @@ import {
 } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
 import { readExtents } from './composed-reads.ts';
+import type { ContentRoots } from './content-roots.ts';
 import type { CopyRules } from './copy-rules.ts';
 import { checkDeadData, SAMPLED_UNITS } from './dead-data.ts';
 import { copiedUnits, type MergeCandidate, rankByYield, toCandidate, withoutMostlyDead } from './merge-candidates.ts';
@@ -86,6 +87,7 @@ export interface MergedVolume {
   readonly pages: PagedTree;
   readonly blockSizeBytes: number;
   readonly rules: CopyRules;
+  readonly contentRoots: ContentRoots | null;
   readonly admits: boolean;
   readonly revoked: boolean;
   /** Returns the block, adding it to the volume's cache. Its page must be loaded. */
@@ -402,12 +404,13 @@ export class Merger {
 
   /** The caller has exclusive access to the block. */
   private async recordBlock(block: Block, merge: BlockMerge): Promise<void> {
-    const { map } = this.volume;
+    const { map, contentRoots } = this.volume;
     const { index, writable } = block;
     const extents = extentsToMerge(block, merge, 0);
     if (block.merge !== merge || extents.length === 0 || nextStep(block, merge).length > 0) return;
     const generation = writable?.generation ?? map.naming;
     const entry = withUnits(block.entry, { generation, index }, extents);
+    if (contentRoots?.isDue) await contentRoots.keep();
     await map.recordChange(entryChange(index, entry));
     block.update(entry, writable ?? map.store.object(generation, index));
     block.merge = null;

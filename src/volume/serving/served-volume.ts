@@ -28,6 +28,7 @@ import type { Block } from './block.ts';
 import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
 import { BlockTable, type BlockTableOwner } from './block-table.ts';
 import { readComposed } from './composed-reads.ts';
+import { ContentRoots } from './content-roots.ts';
 import { CopyAhead } from './copy-ahead.ts';
 import { type CopyOptions, CopyRules } from './copy-rules.ts';
 import { changeEntry, mayChangeEntry } from './entry-change.ts';
@@ -54,6 +55,8 @@ export interface ServedVolumeOptions extends CopyOptions {
   readonly damage?: KnownDamage | undefined;
   /** Null disables the merging of partial blocks. */
   readonly mergePolicy?: MergePolicy | null;
+  /** Returns true if merges may record content roots. */
+  readonly recordsContentRoots?: () => boolean;
   /** Needed for background fencing, cooling and waiting for free space. Without it, no I/O waits for free space. */
   readonly fencing?: FenceOptions;
   readonly meter?: IoMeter | null;
@@ -76,6 +79,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   private readonly blocks: BlockTable;
   private readonly copyAhead: CopyAhead;
   readonly merger: Merger | null;
+  /** Null for a snapshot. */
+  readonly contentRoots: ContentRoots | null;
   /**
    * Null if no previous owner can still be writing. Specific to this ownership: fencing under an earlier one does not
    * count.
@@ -118,6 +123,9 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
         clock: options.fencing?.clock ?? null,
         isChanging: (index) => this.blocks.get(index)?.isChanging === true,
       });
+    const { recordsContentRoots = () => false } = options;
+    this.contentRoots =
+      options.owned && new ContentRoots(options.owned.map, this.responses, recordsContentRoots, this.start.bind(this));
     this.merger = options.owned && options.mergePolicy ? new Merger(this, options.mergePolicy) : null;
     assert(
       !options.owned?.map.hasUnclean || options.fencing !== undefined,
@@ -142,6 +150,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
       this.copyAhead.recordFlush();
       this.responses.respondWhenDurable(io);
     } else if (io.kind === IO_READ && this.readAhead !== null && !this.backlog.delays(io)) this.readAhead.read(io);
+    else if (io.kind !== IO_READ && this.contentRoots?.mayExist) this.contentRoots.clearBefore(io);
     else if (io.kind === IO_READ || !this.responses.holdChange(io)) this.start(io);
   }
 
@@ -566,10 +575,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   }
 
   /** Drops all map entries from `index` on, with one record. The volume must be drained. */
-  dropBlocksFrom(index: number): Promise<void> {
+  async dropBlocksFrom(index: number): Promise<void> {
     assert(!this.responses.admitting && this.responses.inFlight === 0, 'a volume is truncated while it is drained');
     this.forgetBlocks();
-    return this.map.recordChange({ kind: 'truncate', index });
+    if (this.contentRoots?.mayExist) await this.contentRoots.clear();
+    await this.map.recordChange({ kind: 'truncate', index });
   }
 }
 

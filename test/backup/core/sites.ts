@@ -24,7 +24,7 @@ import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { belongsToSite, describeVolume } from '../../../src/services/backups/descriptions.ts';
 import { lineageOf } from '../../../src/services/standby/follower/seeds.ts';
 import { isInternal, isListed } from '../../../src/services/volumes/filters.ts';
-import { MIB, NOON, RegistryHarness } from '../../registry/harness.ts';
+import { definition, MIB, NOON, RegistryHarness } from '../../registry/harness.ts';
 import { contextOf } from '../support.ts';
 
 export interface Backup {
@@ -92,12 +92,13 @@ export class Site {
     this.sites = sites;
     harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
     harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+    harness.do({ type: 'createSchedule', schedule: definition('mirror', { target: { location: '/target', id: 'target' } }) });
     const cluster = fakeClusterAccess({
       ...{ node: 'a', clock: sites.clock, registry, members: () => ['a'] },
       propose: async (command) => harness.applyEncoded(command).result,
       methods: () => ({
         stats: ({ ids }) => (ids ?? []).map((id) => ({ id, clients: Number(this.attached.has(id)), blocks: 1 })),
-        root: ({ id }) => this.rootOf(harness.volume(id)),
+        roots: ({ id }) => [this.rootOf(harness.volume(id))],
         ...{ storedBlocks: () => [], settle: () => undefined, sealLogs: () => undefined as never },
         release: ({ id }) => void harness.release(id),
         remove: ({ id, trash }) => {
@@ -109,7 +110,10 @@ export class Site {
     });
     const options = { config: { clusterId }, backupProcesses: { run: () => listHoldings(null, sites.context) } };
     const identity = () => ({ clusterId });
-    this.request = localAdmin({ ...adminHandlers(cluster, options as unknown as AdminOptions), identity } as never).request;
+    this.request = localAdmin({
+      ...adminHandlers(cluster, options as unknown as AdminOptions),
+      identity,
+    } as never).request;
   }
 
   get context(): ClusterContext {
@@ -126,7 +130,12 @@ export class Site {
   }
 
   create(name: string, labels: Record<string, string>): void {
-    const { id } = this.harness.create(name, { sizeBytes: MIB, blockSizeBytes: MIB, labels, createdAt: this.sites.now() });
+    const { id } = this.harness.create(name, {
+      sizeBytes: MIB,
+      blockSizeBytes: MIB,
+      labels,
+      createdAt: this.sites.now(),
+    });
     this.fill(id, this.sites.parents.push(null) - 1);
   }
 

@@ -34,6 +34,7 @@ function standby({ isFollowing = true } = {}) {
   harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   if (isFollowing) harness.do({ type: 'followStandby', standby: DEFINITION });
   const roots = new Map<number, PageRef>();
+  const contentRoots: PageRef[] = [];
   const holdings = { backups: [] as string[], users: [] as string[], schedules: [] };
   const write = (id: VolumeId) => {
     const root = { generation: harness.reserve(id), sequence: 1, checksum: 0, blocks: 1 };
@@ -85,7 +86,7 @@ function standby({ isFollowing = true } = {}) {
     propose: async (command) => registry.apply(command, 1000, 1).result,
     methods: () => ({
       stats: () => [],
-      root: ({ id }) => roots.get(id) ?? null,
+      roots: ({ id }) => [...contentRoots, roots.get(id) ?? null],
       remove(request) {
         removals.push(request);
         return { blocks: 1 } as never;
@@ -96,7 +97,20 @@ function standby({ isFollowing = true } = {}) {
   const { request } = localAdmin(adminHandlers(cluster, options as unknown as AdminOptions));
   const cleanUp = async (body: object) => (await request('cleanUpStandby', { body })).items;
   const plan = (...discard: string[]) => cleanUp({ dryRun: true, discard, acceptLoss: discard.length > 0 });
-  return { harness, holdings, roots, removals, write, snapshot, followSuccessor, restore, setAside, cleanUp, plan };
+  return {
+    harness,
+    holdings,
+    roots,
+    contentRoots,
+    removals,
+    write,
+    snapshot,
+    followSuccessor,
+    restore,
+    setAside,
+    cleanUp,
+    plan,
+  };
 }
 
 it('removes a restored volume only while it is unwritten, and the target has a backup of its source', async () => {
@@ -113,6 +127,17 @@ it('removes a restored volume only while it is unwritten, and the target has a b
   expect(await plan()).toMatchObject([spared('written since')]);
 });
 
+it('reports no write after a merge, and accepts a confirmation from before it', async () => {
+  const { holdings, roots, contentRoots, removals, write, restore, cleanUp, plan } = standby();
+  holdings.backups = [SOURCE];
+  const id = restore();
+  const [root, only] = [roots.get(id)!, (await plan()).map(({ key }) => key)];
+  contentRoots.push(root);
+  write(id);
+  expect(await cleanUp({ only })).toMatchObject([{ state: 'removed' }]);
+  expect(removals).toMatchObject([{ unchanged: { root } }]);
+});
+
 it('spares a promoted volume that has no successor, unless it is discarded', async () => {
   const { holdings, restore, plan } = standby();
   holdings.backups = [SOURCE];
@@ -125,7 +150,8 @@ it('discards a last copy only if its loss is accepted, and accepts no loss in ge
   const { holdings, removals, restore, cleanUp } = standby();
   restore();
   const refusal = { code: 'conflict', hint: expect.stringContaining('--i-accept-loss') };
-  for (const dryRun of [true, false]) await expect(cleanUp({ dryRun, discard: ['disk'] })).rejects.toMatchObject(refusal);
+  for (const dryRun of [true, false])
+    await expect(cleanUp({ dryRun, discard: ['disk'] })).rejects.toMatchObject(refusal);
   await expect(cleanUp({ acceptLoss: true })).rejects.toThrow('needs --discard');
   expect(removals).toEqual([]);
   holdings.backups = [SOURCE];
@@ -230,7 +256,11 @@ it('moves a volume to the trash only in the state that was confirmed', async () 
   const { holdings, removals, write, restore, cleanUp, plan } = standby();
   holdings.backups = [SOURCE];
   const id = restore();
-  const confirm = async () => ({ only: (await plan('disk')).map(({ key }) => key), discard: ['disk'], acceptLoss: true });
+  const confirm = async () => ({
+    only: (await plan('disk')).map(({ key }) => key),
+    discard: ['disk'],
+    acceptLoss: true,
+  });
   const outdated = await confirm();
   const root = write(id);
   expect(await cleanUp(outdated)).toMatchObject([spared('since the listing')]);

@@ -40,6 +40,7 @@ const BOUND: Record<string, Case> = {
 /** The methods that open a volume, or write to its log, and leave its content as it is. */
 const MAINTENANCE = {
   root: {},
+  roots: {},
   check: {},
   groupStep: { group: 'ended', step: 'fence' },
   checkpointForGc: { timeoutMs: 1000 },

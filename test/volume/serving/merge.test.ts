@@ -79,6 +79,7 @@ class Clone {
       owned: { map: this.map, epoch, lease },
       sizeBytes: BLOCKS * BLOCK,
       blockSizeBytes: BLOCK,
+      recordsContentRoots: () => true,
       mergePolicy: {
         rateLimiter: { take: turn, pause: turn },
         select: async (candidates) => candidates,
@@ -154,6 +155,25 @@ test('a change stays dirty against the base during a merge, which then widens it
   expect(await lengths()).toEqual([BLOCK + SUB, SUB, 2 * BLOCK - 2 * SUB]);
   await clone.turns(100);
   expect(await lengths()).toEqual([BLOCK, BLOCK, BLOCK]);
+});
+
+test('the first change after a merge waits until the end of the content roots is durable', async () => {
+  const clone = await Clone.make();
+  await clone.write(BLOCK, 512, 2);
+  const root = await clone.cut(4);
+  while (await clone.turns(1));
+  expect([clone.partial, clone.map.contentRoots]).toEqual([[], [root]]);
+  const synced = Promise.withResolvers<void>();
+  const flush = vi.spyOn(clone.map, 'flush').mockRejectedValueOnce(new ArchipelagoError('io-error', 'no sync'));
+  await expect(clone.write(BLOCK + SUB, 512, 3)).rejects.toThrow('no sync');
+  flush.mockReturnValueOnce(synced.promise);
+  const writes = [2, 3].map((sub) => clone.write(BLOCK + sub * SUB, 512, 3));
+  await vi.waitFor(() => expect(flush).toHaveBeenCalledTimes(2));
+  expect([await clone.differs(1), clone.map.contentRoots]).toEqual([[0], []]);
+  synced.resolve();
+  await Promise.all(writes);
+  await clone.write(BLOCK + 4 * SUB, 512, 3);
+  expect([await clone.differs(1), flush.mock.calls.length]).toEqual([[0, 2, 3, 4], 2]);
 });
 
 test('a block is merged once it is idle, not while it gains sub-blocks', async () => {
