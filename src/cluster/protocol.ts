@@ -7,7 +7,14 @@ import type { AuditView, ClientView, ClusterView, HealthView, MembersView } from
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { GcView } from '../api/gc.ts';
 import type { NodeProbes } from '../api/probes.ts';
-import { type Epoch, type ErrorBody, FEATURES, type LivenessEpoch, type PageRef, type VolumeId } from '../base/index.ts';
+import {
+  type Epoch,
+  type ErrorBody,
+  FEATURES,
+  type LivenessEpoch,
+  type PageRef,
+  type VolumeId,
+} from '../base/index.ts';
 import type { DiskCacheStatus, ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
 import type { NodeConfig } from '../daemon/config.ts';
 import type { TaskName, TaskQuery, TaskStatus } from '../daemon/tasks.ts';

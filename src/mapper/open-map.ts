@@ -46,7 +46,7 @@ export class OpenMap extends OpenLog<EntryChange> implements BudgetedMap {
     }
   }
 
-  /** The root, while the map equals a snapshot. Only a root from before the last snapshot point has no live objects. */
+  /** The root, while the map equals a snapshot. A root from before the last snapshot point has no live objects. */
   get snapshotRoot(): PageRef | null {
     const root = this.pages.tree.hasDirty ? null : this.pages.tree.cleanRoot;
     return root === null || this.isLive(root.generation) ? null : root;

@@ -460,7 +460,10 @@ test.each([
     async (host: Host) => submit(await host.device('source'), IO_ZERO, 50 * SUB, new Uint8Array(SUB)),
   ],
   ['a write to another block', (host: Host) => host.write('source', BLOCK, 3)],
-  ['a shrink', (host: Host) => host.volumes.resize(host.record('source').id, { sizeBytes: BLOCK, shrink: true, force: true })],
+  [
+    'a shrink',
+    (host: Host) => host.volumes.resize(host.record('source').id, { sizeBytes: BLOCK, shrink: true, force: true }),
+  ],
 ])('a content root survives its owner, until %s', async (_, change) => {
   const { host, backup } = await mergedAfterBackup();
   await host.close('source');

@@ -88,7 +88,7 @@ async function write({ fleet, database }: Cloud): Promise<void> {
   await Promise.all([database.work(1), ...guests]);
 }
 
-/** A planned switch leaves no diverged writes, so only the origins of clones and snapshots without a backup may stay. */
+/** A planned switch leaves no diverged writes, so only origins of clones and snapshots without a backup stay. */
 async function cleanUp({ count, violation }: CloudContext, site: Cluster): Promise<void> {
   const { items } = await site.json<Cleanup>('standby', 'cleanup', '--yes');
   const volumes = await site.json<VolumeInfo[]>('volume', 'ls');

@@ -1,13 +1,13 @@
 /**
  * Plans the promotion of a standby's replicas. A dry run reports the plan, and the real run executes it.
  *
- * 1. The volumes that the replicas replace are set aside. All go first, because the other site may have exchanged names.
+ * 1. The volumes that the replicas replace are set aside. All go first, because the source may have exchanged names.
  * 2. Each replica whose name is free then becomes a volume, in its account if that still has the same tenant.
  *
  * Invariant: a plan deletes and overwrites nothing.
  */
 import { ACCOUNT_LABEL } from '../../base/index.ts';
-import { Inventory, type Labels, NAME_TAKEN, type NamedVolume, type Obstacle, type SetAside } from './inventory.ts';
+import { type Labels, NAME_TAKEN, type NamedVolume, type Obstacle, type SetAside, VolumeNames } from './placement.ts';
 
 /** What the name of an account means in this cluster for the tenant of a replica. */
 export type TenantFacts =
@@ -43,11 +43,11 @@ export interface ReplicaPlan {
 
 /** Returns one plan for each replica. */
 export function planPromotion({ replicas, volumes }: PromotionFacts): ReplicaPlan[] {
-  const inventory = new Inventory(volumes);
-  const prepared = replicas.map((replica) => planSetAside(replica, inventory));
+  const names = new VolumeNames(volumes);
+  const prepared = replicas.map((replica) => planSetAside(replica, names));
   const tenants = new Map(
     replicas.flatMap(({ labels, tenant }) =>
-      tenant?.state === 'same' ? [[labels[ACCOUNT_LABEL]!, tenant.accountId]] : [],
+      tenant?.state === 'same' ? [[labels[ACCOUNT_LABEL]!, tenant.accountId] as const] : [],
     ),
   );
   return replicas.map((replica, place): ReplicaPlan => {
@@ -56,9 +56,9 @@ export function planPromotion({ replicas, volumes }: PromotionFacts): ReplicaPla
     const plan = { setAside, warnings, labels: replica.labels, problem: null };
     if (replica.isPromoted) return { ...plan, state: 'present' };
     const taken = { state: 'conflict', problem: `${NAME_TAKEN}; rename it, and repeat the promotion` } as const;
-    const obstacle = first ?? (inventory.has(replica.name) ? taken : replica.reservation);
+    const obstacle = first ?? (names.has(replica.name) ? taken : replica.reservation);
     if (obstacle !== null) return { ...plan, ...obstacle };
-    const placement = inventory.place(replica);
+    const placement = names.place(replica);
     warnings.push(...placement.warnings);
     const { [ACCOUNT_LABEL]: account, ...others } = placement.labels;
     const refusal = account === undefined ? null : claimAccount(account, replica, tenants);
@@ -69,11 +69,11 @@ export function planPromotion({ replicas, volumes }: PromotionFacts): ReplicaPla
   });
 }
 
-function planSetAside({ isPromoted, obstacle, replaced }: ReplicaFacts, inventory: Inventory) {
+function planSetAside({ isPromoted, obstacle, replaced }: ReplicaFacts, names: VolumeNames) {
   const setAside: SetAside[] = [];
   if (isPromoted || obstacle !== null) return { setAside, obstacle };
   for (const old of replaced) {
-    const refusal = old.obstacle ?? inventory.setAside(old, old.newName);
+    const refusal = old.obstacle ?? names.setAside(old, old.newName);
     if (refusal !== null) return { setAside, obstacle: refusal };
     setAside.push({ id: old.id, newName: old.newName });
   }

@@ -11,7 +11,6 @@
 import type { RestoredItem } from '../../api/backups/restore-views.ts';
 import type { PresentVolume, VolumeDescription } from '../../api/volumes/descriptions.ts';
 import { ACCOUNT_LABEL, CLAIM_LABEL, DOUBT_LABEL } from '../../base/index.ts';
-import { Inventory, NAME_TAKEN, type SetAside } from './inventory.ts';
 import {
   ageOf,
   asideNameOf,
@@ -24,6 +23,7 @@ import {
   type OlderCopyPolicy,
   type RestoreItem,
 } from './older-copies.ts';
+import { NAME_TAKEN, type SetAside, VolumeNames } from './placement.ts';
 
 export interface PlanRequest extends OlderCopyPolicy {
   readonly clusterId: string;
@@ -101,7 +101,7 @@ class Planner {
   readonly setAside: CopySetAside[] = [];
   private readonly request: PlanRequest;
   private readonly facts: RestoreFacts;
-  private readonly inventory: Inventory;
+  private readonly names: VolumeNames;
   private readonly ages = new Map<string, CopyAge>();
   /** All other maps have the ids of the backed-up cluster as keys. */
   private readonly originals = new Map<string, PresentVolume>();
@@ -116,7 +116,7 @@ class Planner {
     this.facts = facts;
     const volumes = facts.volumes.filter(({ id }) => id !== facts.unusedId);
     const copies = volumes.filter(({ restoredFrom }) => restoredFrom?.clusterId === request.clusterId);
-    this.inventory = new Inventory(volumes);
+    this.names = new VolumeNames(volumes);
     if (request.clusterId === facts.localCluster) for (const volume of volumes) this.originals.set(volume.id, volume);
     for (const { copy, item } of findDiffering(copies, request.items))
       this.ages.set(copy.id, ageOf(copy, item, facts.pairs.get(copy.id) ?? { own: null, chosen: null }, request));
@@ -138,7 +138,7 @@ class Planner {
     for (const { copy, successor } of findOutdated(copies, this.request.items, this.ages)) {
       if (copy.kind === 'snapshot' && staying.has(copy.ancestorIds[0])) continue;
       const step = { id: copy.id, newName: asideNameOf(copy), successor };
-      const problem = this.facts.obstacles.get(copy.id) ?? this.inventory.setAside(copy, step.newName)?.problem;
+      const problem = this.facts.obstacles.get(copy.id) ?? this.names.setAside(copy, step.newName)?.problem;
       if (problem === undefined) {
         this.setAside.push(step);
         this.notes.set(successor.id, [...(this.notes.get(successor.id) ?? []), asideNote(step)]);
@@ -155,7 +155,7 @@ class Planner {
     const age = found === this.restored.get(id) ? this.ages.get(found?.id ?? '') : undefined;
     const isOlder = age?.isOlder === true && this.request.olderCopies !== 'keep';
     const present = isOlder ? undefined : found;
-    const state = present ? 'present' : isOlder || this.inventory.has(name) ? 'conflict' : 'planned';
+    const state = present ? 'present' : isOlder || this.names.has(name) ? 'conflict' : 'planned';
     const conflict = isOlder
       ? `${age.description}; --replace-older sets that aside, and --i-accept-loss keeps it`
       : `${NAME_TAKEN}; rename it, and repeat the restore`;
@@ -171,7 +171,7 @@ class Planner {
       ],
     };
     this.checkBackup(result);
-    const placement = isSelected && result.state === 'planned' ? this.inventory.place(description) : null;
+    const placement = isSelected && result.state === 'planned' ? this.names.place(description) : null;
     const { labels } = placement ?? description;
     result.warnings.push(...(placement?.warnings ?? []));
     result.claim = labels[CLAIM_LABEL] ?? null;

@@ -1,7 +1,7 @@
 /** Reads the facts of a promotion, and executes the plan that `core/promotion-plan.ts` of the backup engine makes. */
 import type { Input } from '../../api/handlers.ts';
 import type { Promotion } from '../../api/standby.ts';
-import type { Obstacle } from '../../backup/core/inventory.ts';
+import type { Obstacle } from '../../backup/core/placement.ts';
 import { planPromotion, type ReplicaFacts, type ReplicaPlan } from '../../backup/core/promotion-plan.ts';
 import { handleOf } from '../../backup/handles.ts';
 import { restorableLabels } from '../../backup/volumes/labels.ts';

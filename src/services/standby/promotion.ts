@@ -3,7 +3,7 @@
 import type { Input } from '../../api/handlers.ts';
 import type { JobControl } from '../../api/jobs/job.ts';
 import type { Promotion } from '../../api/standby.ts';
-import { withoutBindings } from '../../backup/core/inventory.ts';
+import { withoutBindings } from '../../backup/core/placement.ts';
 import { ArchipelagoError, withSuffix } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, type ReplicaRecord, replicasOf, type Standby } from '../../registry/index.ts';

@@ -92,7 +92,10 @@ export class Site {
     this.sites = sites;
     harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
     harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
-    harness.do({ type: 'createSchedule', schedule: definition('mirror', { target: { location: '/target', id: 'target' } }) });
+    harness.do({
+      type: 'createSchedule',
+      schedule: definition('mirror', { target: { location: '/target', id: 'target' } }),
+    });
     const cluster = fakeClusterAccess({
       ...{ node: 'a', clock: sites.clock, registry, members: () => ['a'] },
       propose: async (command) => harness.applyEncoded(command).result,

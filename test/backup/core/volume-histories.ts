@@ -46,7 +46,17 @@ class History {
     first.backUp();
     // Most leftovers need a failback.
     for (const site of [second, first].slice(0, this.prng.below(4))) await this.takeOver(site);
-    const weights = { change: 6, backUp: 2, prune: 1, expire: 2, follow: 3, drill: 1, takeOver: 1, restore: 3, cleanUp: 5 };
+    const weights = {
+      change: 6,
+      backUp: 2,
+      prune: 1,
+      expire: 2,
+      follow: 3,
+      drill: 1,
+      takeOver: 1,
+      restore: 3,
+      cleanUp: 5,
+    };
     const steps = Object.entries(weights).flatMap(([step, weight]) => Array<string>(weight).fill(step));
     for (let count = 0; count < STEPS; count++) {
       const [site, step] = [this.pick(this.sites.all)!, this.pick(steps) as keyof typeof weights];

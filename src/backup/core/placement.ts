@@ -27,7 +27,7 @@ export interface Placement {
 
 export const NAME_TAKEN = 'another volume or snapshot has this name';
 
-export class Inventory {
+export class VolumeNames {
   private readonly names = new Set<string>();
   /** The names of the volumes, by the ids of their Ganeti disks. */
   private readonly disks = new Map<string | undefined, string>();
