@@ -28,6 +28,8 @@ export const FEATURES = {
   saltedIndexPages: 8,
   /** A volume that is unwritten since its backup or restore is merged, and still counts as unwritten. */
   contentRoots: 8,
+  /** Every node syncs its mounts before a snapshot. */
+  mountSync: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

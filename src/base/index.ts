@@ -80,6 +80,7 @@ export {
   reservedPrefixOf,
   SNAPSHOT_LABEL,
   UNFINISHED_LABEL,
+  UNSYNCED_LABEL,
   USAGE_LABEL,
   USERS_LOST_LABEL,
 } from './labels.ts';
@@ -153,6 +154,7 @@ export { TIMING_BOUNDS_MS, type TimingStatistics, Timings } from './timings.ts';
 export { RateLimiter, TokenBucket } from './token-bucket.ts';
 export { loadTrimmer, type Trimmer } from './trimmer.ts';
 export { nextTurn, Turns } from './turns.ts';
+export { type SyncFailure, syncFailureOf, syncWarnings, unsyncedLabel } from './unsynced.ts';
 export {
   type AccountReset,
   type CallerDescription,

@@ -23,6 +23,8 @@ export const BACKUP_PART_LABEL = 'archipelago/backup-part.';
 export const RECOVERED_LABEL = 'archipelago/recovered';
 /** The open of `volume map --mount`, as `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */
 export const MOUNTED_LABEL = 'archipelago/mounted';
+/** Marks a snapshot that was taken without the sync of its volume's mount, as `REASON NODE`. */
+export const UNSYNCED_LABEL = 'archipelago/unsynced';
 /** Ganeti or Proxmox is removing the volume, so only nodes that have it open serve host devices. */
 export const REMOVING_LABEL = 'archipelago/removing';
 /** Version 0.3.0 ran mkfs on the volume itself, and set this label while it ran. */
@@ -113,6 +115,7 @@ export const RESERVED_LABELS: Readonly<Record<string, LabelPolicy>> = {
   [USERS_LOST_LABEL]:     policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
   [BACKUP_DAMAGE_LABEL]:  policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [REPLACED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
+  [UNSYNCED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   'archipelago/':         policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [UNFINISHED_LABEL]:     policy('operator', 'keep', 'drop', 'drop',             'keep',             1),
   [CLONE_SOURCE_LABEL]:   binding('id'),

@@ -13,6 +13,7 @@ import {
   FEATURES,
   type LivenessEpoch,
   type PageRef,
+  type SyncFailure,
   type VolumeId,
 } from '../base/index.ts';
 import type { DiskCacheStatus, ObjectName, PartName, StoreStatus } from '../blocker/index.ts';
@@ -216,6 +217,16 @@ export interface Heartbeat {
   readonly report?: NodeReport;
 }
 
+export interface MountSyncRequest {
+  readonly id: VolumeId;
+  /** Unique for each sync. A request with the same key polls it. */
+  readonly key: string;
+  /** The registry records a mount at the receiver, so a device that cannot be synced is a failure. */
+  readonly isMounted: boolean;
+}
+
+export type MountSyncStatus = 'pending' | 'synced' | SyncFailure;
+
 /** A request to the object index. */
 export interface IndexCall {
   readonly name: keyof IndexCalls;
@@ -375,6 +386,8 @@ export const FORWARDED_METHODS = {
   stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
   /** Returns the addresses of this node's clients of a volume or snapshot. `attachedAs` selects those of one name. */
   clients: method<ClientsQuery, (string | ClientDetails)[]>(QUERY),
+  /** Syncs the file systems on this node's devices of a volume. The caller repeats it while it is `pending`. */
+  syncMounts: method<MountSyncRequest, MountSyncStatus>({ ...SMALL_QUERY, level: FEATURES.mountSync }),
   /** Reports on a check or a repair. It waits for a stalled process, so that repeated calls do not pile up. */
   task: method<TaskQuery, TaskStatus | null>({ ...SMALL_QUERY, timeoutMs: SCAN.timeoutMs }),
   indexProgress: method<None, IndexProgress | null>(QUERY),

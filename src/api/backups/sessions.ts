@@ -66,6 +66,7 @@ export const backupSessionOperations = {
         isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data'),
         encryptedSource: encryptedSource(z),
         usesLayers: z.literal(true).describe('the manifest may have version 2'),
+        warnings: z.array(z.string()).optional().describe('only if the sync of a mount has failed; since 0.8.0'),
         bases: baseList(z).describe(
           'candidates, the best first; the client must match each snapshot to the manifest of its backup',
         ),

@@ -35,6 +35,7 @@ export const HEALTH_CODES = {
   'io-errors': code('Clients get I/O errors', 'critical'),
   'attach-failing': code('Clients cannot attach', 'critical'),
   'writer-refused': code('A writer was refused', 'warning'),
+  'snapshot-unsynced': code('A snapshot may lack recent files', 'warning'),
   'client-limit': code('Client limit reached', 'warning'),
   'object-index-failing': code('The object index is failing', 'critical'),
   'gateway-failing': code('Object gateway failing', 'warning', 'critical'),

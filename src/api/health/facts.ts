@@ -29,6 +29,8 @@ export interface HealthFacts {
   readonly standbyConflicts?: readonly { readonly name: string }[];
   /** The replaced volumes that have clients, and do not refuse writers. */
   readonly replacedInUse?: readonly { readonly name: string }[];
+  /** The volumes whose newest snapshot was taken without the sync of their mount. */
+  readonly unsynced?: readonly { readonly name: string }[];
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {

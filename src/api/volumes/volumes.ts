@@ -273,7 +273,10 @@ export const volumeOperations = {
     params: nameOnly,
     query: createQuery,
     body: newName,
-    response: volumeView,
+    response: (z) =>
+      volumeView(z).extend({
+        warnings: z.array(z.string()).exactOptional().describe('only after a failed sync of a mount; since 0.8.0'),
+      }),
   },
   cloneSnapshot: {
     route: 'POST /v1/snapshots/:name/clone',

@@ -84,6 +84,7 @@ async function attemptBackup(session: Session, request: BackupRequest, outer: Cl
   return inSession(session, outer, async (context) => {
     const { id, snapshot } = session.value;
     const warnings = request.targetKey === undefined ? await targetWarnings(outer) : [];
+    warnings.push(...(session.value.warnings ?? []));
     // The job of a node has only its result for the warnings of the target.
     const { defects, keyWarnings } = outer.target.identity;
     if (outer.onWarning === undefined) warnings.push(...defects, ...keyWarnings);

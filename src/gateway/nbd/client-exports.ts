@@ -24,6 +24,7 @@ import {
   volumeOf,
 } from './export-names.ts';
 import { readOnlyDevice } from './read-only-device.ts';
+import type { SyncAgentRegistry } from './sync-options.ts';
 
 /** How a connection has ended. A client that has not closed it may reconnect. */
 export interface Departure {
@@ -82,6 +83,7 @@ export interface ExportRegistry {
   readonly clusterId?: string;
   readonly writers?: WriterLog;
   readonly clients?: ClientLog;
+  readonly syncAgents?: SyncAgentRegistry;
   /** Returns the blocks of a snapshot that were healed after it was taken, in ascending order. */
   readonly healedBlocks?: (id: VolumeId, root: PageRef | null) => Promise<readonly { readonly block: number }[]>;
 }
@@ -113,6 +115,11 @@ export class ClientExports {
 
   get hasDefault(): boolean {
     return this.directory.hasDefault === true;
+  }
+
+  /** Null for a TLS client, because a host device has no TLS. */
+  get syncAgents(): SyncAgentRegistry | null {
+    return (this.client === null && this.registry.syncAgents) || null;
   }
 
   async names(): Promise<string[]> {

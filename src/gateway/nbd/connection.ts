@@ -16,7 +16,7 @@ import type { NbdBufferPool } from './buffers.ts';
 import type { ClientExports } from './client-exports.ts';
 import { ClientProbe } from './client-probe.ts';
 import { DeviceRetries } from './device-retries.ts';
-import { isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
+import { deviceTokenIn, isGuestExport, isHostDevice, openingIn, volumeOf } from './export-names.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
 import { Intake } from './intake.ts';
 import { BlockStatus } from './meta-contexts.ts';
@@ -72,6 +72,17 @@ export interface DeviceWait {
   readonly key: string;
 }
 
+/** A connected host device that may write. */
+export interface WritingDevice {
+  /** Null for a device that version 0.7.0 has mapped. */
+  readonly token: string | null;
+  /** The age of the connection. */
+  readonly connectedMs: number;
+  /** The number of requests that have completed on this connection. */
+  readonly requests: number;
+  readonly hasLostWrites: boolean;
+}
+
 /** Takes over a client and exclusive ownership of its socket. */
 export type TakeClient = (client: MovingClient, handle: SocketHandle) => void;
 
@@ -120,6 +131,7 @@ export class Connection implements LateReader, AttachedClient {
   private released = false;
   private isFlushScheduled = false;
   private exportName = '';
+  private attachedAtMs = 0;
   /** The export size that was announced to the client. */
   private sizeBytes = 0;
   /** True if the connection must close at the client's next request. See `checkSize`. */
@@ -173,6 +185,19 @@ export class Connection implements LateReader, AttachedClient {
     const order = transmission?.oldestOrder;
     if (id === null || order === null) return null;
     return { id, key: order === undefined ? 'attach' : `${this.address} ${order}` };
+  }
+
+  /** Returns null unless the client is a host device that may write to this volume. */
+  writingDevice(id: VolumeId): WritingDevice | null {
+    const { transmission, exportName } = this;
+    if (transmission?.device.volumeId !== id || this.gone) return null;
+    if (!isHostDevice(exportName) || transmission.device.readOnly) return null;
+    return {
+      token: deviceTokenIn(exportName),
+      connectedMs: (this.options.clock?.nowMs() ?? 0) - this.attachedAtMs,
+      requests: transmission.completedRequests,
+      hasLostWrites: transmission.hasFailedWrite,
+    };
   }
 
   uses(volume: { readonly id: VolumeId; readonly name: string }): boolean {
@@ -373,6 +398,7 @@ export class Connection implements LateReader, AttachedClient {
     this.sizeBytes = result.device.sizeBytes;
     this.replies = new ReplyQueue(this.options.pool, this.socket, this.onSent);
     const { clock } = this.options;
+    this.attachedAtMs = clock?.nowMs() ?? 0;
     const waits = clock !== null && isHostDevice(result.exportName);
     this.probe =
       clock &&
@@ -454,7 +480,7 @@ export class Connection implements LateReader, AttachedClient {
   }
 
   private handshakeTimedOut(): void {
-    if (this.handshake === null || this.gone) return;
+    if (this.handshake === null || this.gone || this.handshake.syncAgent !== null) return;
     if (this.handshake.attaching !== null) {
       this.armHandshakeTimer();
       return;
@@ -466,7 +492,9 @@ export class Connection implements LateReader, AttachedClient {
   private closeWhenIdle(): void {
     const { socket, transmission, handshake } = this;
     if (socket === null || this.gone || this.closing) return;
-    const over = transmission?.ended ?? handshake?.ended ?? false;
+    // A sync agent is not handed over: it connects to the next process.
+    const isLeavingAgent = this.next !== null && Boolean(handshake?.syncAgent);
+    const over = isLeavingAgent || (transmission?.ended ?? handshake?.ended ?? false);
     if (!this.finished && !this.stopping && !over) {
       // Do not hand over from within the event that delivered the last bytes.
       if (this.next !== null && transmission?.submittedRequests === 0) process.nextTick(this.handOverIfIdle);
@@ -525,6 +553,7 @@ export class Connection implements LateReader, AttachedClient {
     const { transmission } = this;
     if (this.released || (transmission !== null && transmission.requestsInFlight > 0)) return;
     this.released = true;
+    this.handshake?.syncAgent?.closed();
     transmission?.share(true);
     this.intake.close();
     this.replies?.close();

@@ -29,6 +29,7 @@ import {
   parseContextRequest,
   parseInfoRequest,
 } from './options.ts';
+import { OPT_SYNC_DONE, OPT_SYNC_REGISTER, REP_SYNC_REQUEST, type SyncAgentEvents } from './sync-options.ts';
 
 /** A longer option closes the connection. */
 const MAX_SKIPPED_OPTION_BYTES = 1024 * 1024;
@@ -67,6 +68,8 @@ export class Handshake {
   busy = false;
   /** True while the client is not reading its replies. No other option is parsed meanwhile. */
   backpressured = false;
+  /** Set if the client is the sync agent of a host device. Its handshake never ends. */
+  syncAgent: SyncAgentEvents | null = null;
   private readonly exports: ClientExports;
   private readonly intake: Intake;
   private readonly log: Log;
@@ -185,9 +188,26 @@ export class Handshake {
       case nbd.OPT_SET_META_CONTEXT:
         await this.chooseContexts(option, data);
         return;
+      case OPT_SYNC_REGISTER:
+        this.registerSyncAgent(data.toString());
+        return;
+      case OPT_SYNC_DONE:
+        if (this.syncAgent === null) this.reply(option, nbd.REP_ERR_INVALID, 'the client is not a sync agent');
+        else this.syncAgent.done(data.length === 0);
+        return;
       default:
         this.reply(option, nbd.REP_ERR_UNSUP, 'the option is not supported');
     }
+  }
+
+  private registerSyncAgent(token: string): void {
+    const { syncAgents } = this.exports;
+    if (syncAgents === null || this.syncAgent !== null) {
+      this.reply(OPT_SYNC_REGISTER, nbd.REP_ERR_UNSUP, 'this connection cannot register a sync agent');
+      return;
+    }
+    this.reply(OPT_SYNC_REGISTER, nbd.REP_ACK, '');
+    this.syncAgent = syncAgents.register(token, () => this.reply(OPT_SYNC_REGISTER, REP_SYNC_REQUEST, ''));
   }
 
   /** Handles NBD_OPT_EXPORT_NAME, the legacy option, which has no error reply. */
@@ -208,6 +228,7 @@ export class Handshake {
 
   private async attach(name: string): Promise<Device> {
     checkExportName(name, this.exports);
+    if (this.syncAgent !== null) throw new ArchipelagoError('invalid-argument', 'a sync agent cannot attach');
     this.attaching = name;
     try {
       return await this.exports.attach(name);

@@ -17,7 +17,14 @@ import type { DeviceDirectory } from '../../volume/index.ts';
 import { adopt, handleOf, listen, type SocketHandle } from './adopt.ts';
 import { NbdBufferPool } from './buffers.ts';
 import { ClientExports, type ExportRegistry } from './client-exports.ts';
-import { type AttachedClient, Connection, type DeviceWait, type MovingClient, type TakeClient } from './connection.ts';
+import {
+  type AttachedClient,
+  Connection,
+  type DeviceWait,
+  type MovingClient,
+  type TakeClient,
+  type WritingDevice,
+} from './connection.ts';
 import { isRescueExport } from './export-names.ts';
 import { TlsGate } from './tls-gate.ts';
 import type { TransmissionLimits } from './transmission.ts';
@@ -112,6 +119,10 @@ export class NbdServer {
   /** Returns the clients that are attached or attaching to this volume or snapshot. */
   clientsOf(volume: { readonly id: VolumeId; readonly name: string }): AttachedClient[] {
     return [...this.connections].filter((connection) => connection.uses(volume));
+  }
+
+  writingDevices(id: VolumeId): WritingDevice[] {
+    return [...this.connections].flatMap((connection) => connection.writingDevice(id) ?? []);
   }
 
   deviceWaits(): DeviceWait[] {

@@ -81,6 +81,7 @@ export interface TransmissionOptions {
 }
 
 export class Transmission {
+  hasFailedWrite = false;
   /** The number of requests that are submitted to the device or are still receiving their payload. */
   requestsInFlight = 0;
   /** True once the client has sent NBD_CMD_DISC or violated the protocol. Nothing more is read. */
@@ -166,6 +167,10 @@ export class Transmission {
    */
   get hasWritten(): boolean {
     return (this.sentCommands & WRITE_COMMANDS) !== 0 || this.sentCommands === 1 << nbd.CMD_FLUSH;
+  }
+
+  get completedRequests(): number {
+    return this.taken - this.requestsInFlight;
   }
 
   /** The number of requests that have been submitted to the device. */
@@ -452,6 +457,7 @@ export class Transmission {
   }
 
   private fail(request: NbdRequest, error: ArchipelagoError): void {
+    if ((WRITE_COMMANDS & (1 << request.command)) !== 0) this.hasFailedWrite = true;
     if (this.logLimit.admit()) {
       const { command, offset, length } = request;
       this.log.warn({ command, offset, length, code: error.code, reason: error.message }, 'an NBD request failed');

@@ -127,10 +127,19 @@ sub in_child {
     my $child = fork // return note("cannot start a process: $!");
     return if $child;
     local $SIG{TERM} = 'DEFAULT';
-    close $kernel;
-    close $server if $server;
+    close_connections();
     $work->();
     exit 0;
+}
+
+sub close_connections {
+    close $kernel;
+    close $server if $server;
+    return;
+}
+
+sub open_own_device {
+    return pin($given{device}, $diskseq);
 }
 
 # Runs a command that needs answers of this process, which therefore must not wait for its end. What it says can be read.

@@ -36,6 +36,7 @@ our %given = map { $_ => decoded($device{$_}) } keys %device;
 
 $given{driver} = $device{driver} = has_nbd() ? 'nbd' : 'fuse' if $given{driver} eq 'auto';
 require "${folder}server.pl";
+require "${folder}sync-agent.pl";
 require "$folder$given{driver}.pl";
 
 # A node may close its connection at the moment when something is written to it: then there is another one.
@@ -116,6 +117,7 @@ sub attached {
     open STDERR, '>>', "$record.log" or give_up($FAILED, "cannot write $record.log: $!");
     print "ready\n";
     close STDOUT;
+    start_sync_agent($path);
     return;
 }
 

@@ -88,6 +88,17 @@ sub open_and_close {
     return;
 }
 
+sub close_connections {
+    close $server if $server;
+    return;
+}
+
+sub open_own_device {
+    return if !is_ours($index);
+    open my $device, '<', "/dev/nbd$index" or return;
+    return is_ours($index) ? $device : ();
+}
+
 sub find_family {
     has_nbd() or give_up(5, 'this kernel has no module nbd, or is older than Linux 5.14');
     my $answer = eval { ask($CONTROLLER, $GET_FAMILY, attribute($FAMILY_NAME, "nbd\0")) } or give_up(5, "cannot use the kernel's module nbd: $@->[1]");

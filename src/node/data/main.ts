@@ -42,6 +42,7 @@ import { describeClient, probeRefusals } from '../../services/nbd-clients/client
 import { CurrentNames } from '../../services/nbd-clients/current-names.ts';
 import { Disconnects } from '../../services/nbd-clients/disconnects.ts';
 import { KeptClients } from '../../services/nbd-clients/kept-clients.ts';
+import { MountSyncs } from '../../services/nbd-clients/mount-syncs.ts';
 import { RegisteredClients } from '../../services/nbd-clients/registered-clients.ts';
 import { UnconfirmedNames } from '../../services/nbd-clients/unconfirmed-names.ts';
 import { recentErrors } from '../../services/probes/io-errors.ts';
@@ -84,6 +85,12 @@ function data(): DataProcess {
   return running;
 }
 
+const mountSyncs = new MountSyncs({
+  clock: systemClock,
+  isReady: () => data().registered.hasBegun,
+  devicesOf: (id) => data().servers.flatMap((server) => server.writingDevices(id)),
+  lostMountMs: (id) => data().clients.lostMountMs(id),
+});
 const front = new FrontPort();
 const control = new LinePort(new Socket({ fd: CONTROL_DESCRIPTOR }));
 const handlers: Handlers<DataMethods> = {
@@ -100,6 +107,7 @@ const handlers: Handlers<DataMethods> = {
     const clients = all.filter((client) => attachedAs === undefined || client.attachedAs === attachedAs);
     return Promise.all(clients.map((client) => (withDetails ? describeClient(client, systemClock) : client.address)));
   },
+  syncMounts: (request) => mountSyncs.serve(request),
   startMountProbe: ({ id }) => data().mount.start(id),
   finishMountProbe: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
@@ -249,6 +257,7 @@ function exportRegistry(
     clusterId,
     writers,
     clients,
+    syncAgents: mountSyncs,
     healedBlocks: (id, root) => locateBlocks(store, root, data().notices.healedSince(id)),
   };
 }

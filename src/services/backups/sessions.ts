@@ -15,6 +15,7 @@ import {
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   GROUP_LABEL,
+  syncWarnings,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
@@ -165,6 +166,7 @@ class BackupSessions {
     const volume = registry.byId(volumeId) ?? snapshot;
     const subject = isPart ? snapshot : volume;
     const group = snapshot.labels[GROUP_LABEL];
+    const warnings = isPart ? [] : syncWarnings(snapshot, volume.name);
     // A damaged block must not stop the backup of the rest. The manifest records it, and restores refuse it.
     const uriOf = (record: VolumeRecord) => unixNbdUri(config.nbd.socket, rescueExportName(record.id));
     const describeBase = ({ record, ...base }: Base) => ({ ...base, snapshot: identityOf(record), uri: uriOf(record) });
@@ -187,6 +189,7 @@ class BackupSessions {
       ...(snapshot.restoredFrom !== undefined && { isRestoredSnapshot: true as const }),
       ...(keyFileOf(config.store) !== undefined && { encryptedSource: true as const }),
       usesLayers: true,
+      ...(warnings.length > 0 && { warnings }),
       bases: bases.map(describeBase),
       relatives: relatives.map(describeBase),
     };

@@ -10,6 +10,7 @@ import { findDormant } from '../standby/failback.ts';
 import { findNameConflicts } from '../standby/replaced-volumes.ts';
 import { standbySummary } from '../standby/views.ts';
 import { isListed } from '../volumes/filters.ts';
+import { findUnsyncedVolumes } from '../volumes/unsynced.ts';
 
 export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'clocks' | 'leader'>;
 
@@ -25,6 +26,7 @@ export function registryFacts(registry: Registry, clusterId: string, nowMs: numb
     dormantScheduleIds: findDormant(registry, clusterId).map(({ scheduleId }) => scheduleId),
     standbyConflicts: findNameConflicts(registry, clusterId),
     replacedInUse: findReplacedInUse(registry),
+    unsynced: findUnsyncedVolumes(registry),
     liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
     scrub: scrubResults(registry),
     schedules: scheduleViews(registry, nowMs),

@@ -168,6 +168,15 @@ export class ClientTable implements ClientLog, KnownClients {
     return isAttached(entry) || this.willReconnect(entry);
   }
 
+  /** Returns for how long this process has awaited the lost device of a mount, or null if the volume has none. */
+  lostMountMs(volume: VolumeId): number | null {
+    const { clock } = this.options;
+    const ages = this.lost(volume)
+      .filter(({ identity }) => identity.kind === 'device' && isMountToken(identity.token))
+      .map(({ lostMs }) => clock.wallMs() - (lostMs ?? 0));
+    return ages.length === 0 ? null : Math.min(...ages, clock.nowMs() - this.startedMs);
+  }
+
   count(volume: VolumeId): ClientCounts {
     const attached = this.of(volume).filter(isAttached);
     const refusedClients = attached.filter(({ client }) => client.saved.isRefused).length;

@@ -21,7 +21,7 @@ export class RegisteredClients implements DeviceDirectory {
   private readonly options: RegisteredClientsOptions;
   private readonly registrations: CoalescedRuns;
   private sequence = 0;
-  private hasBegun = false;
+  hasBegun = false;
 
   constructor(options: RegisteredClientsOptions) {
     this.options = options;

@@ -9,9 +9,9 @@ import {
   snapshotsOfSchedule,
   type VolumeRecord,
 } from '../../registry/index.ts';
-import { changeVolume } from '../volumes/changing.ts';
 import { takeGroup } from '../volumes/group-snapshots.ts';
 import { refuseInUse } from '../volumes/in-use.ts';
+import { takeSyncedSnapshot } from '../volumes/synced-snapshots.ts';
 import { applyRetention } from './retention.ts';
 import type { ScheduledRun } from './run.ts';
 import { groupsOf, refuseOversized, volumesOf } from './selection.ts';
@@ -52,10 +52,10 @@ async function takeOnce(run: ScheduledRun, id: VolumeId): Promise<void> {
   const isTaken = () => snapshotOfRun(snapshotsOf(run, id), run.id) !== undefined;
   if (isTaken()) return;
   try {
-    await changeVolume(cluster, { volume: `id:${id}` }, (change) => {
-      const name = snapshotName(change.record, run.schedule.name, run.id.startedAt);
-      return change.send('snapshot', { name, volumeName: change.record.name, run: run.id });
-    });
+    await takeSyncedSnapshot(cluster, { volume: `id:${id}` }, (volume) => ({
+      name: snapshotName(volume, run.schedule.name, run.id.startedAt),
+      run: run.id,
+    }));
   } catch (error) {
     // The response may have been lost, or the request of a previous leader came first.
     await cluster.barrier();

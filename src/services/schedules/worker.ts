@@ -15,6 +15,7 @@ import { supersededError } from './promotions.ts';
 import { repeatMs, repeatRun } from './repeat.ts';
 import { beginRun, currentSchedule, hasSameTarget, ScheduledRun, scheduleRemoved, targetChanged } from './run.ts';
 import { runSnapshots } from './snapshot-run.ts';
+import { reportUnsynced } from './unsynced.ts';
 
 /** The wall clock may be set, so due times are computed again at this interval. */
 const PLAN_MS = 60_000;
@@ -163,6 +164,7 @@ export class ScheduleWorker implements LeaderWorker {
       job.signal.throwIfAborted();
       if (target === null) await runSnapshots(run);
       else await runBackups(run, this.backgroundOf(schedule), this.options.raft().status().term);
+      reportUnsynced(run);
     } catch (error) {
       // Only a cancellation ends the run. After any other interruption, the next leader continues it.
       if (job.signal.aborted && job.signal.reason.code !== 'cancelled') throw job.signal.reason;

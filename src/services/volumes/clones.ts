@@ -7,7 +7,7 @@ import type { CloneView } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { type JobControl, startJob } from '../../api/jobs/job.ts';
 import type { Principal } from '../../api/roles.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, SECTOR_BYTES, syncWarnings } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { DiskRequest, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
@@ -39,8 +39,8 @@ export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
         cloneSnapshot(cluster, await cluster.find(input.name), input.body),
       ),
     cloneVolume: (input, { signal }) =>
-      createClone(cluster, options, input, { origin: input.name, isCloneOfVolume: true }, () =>
-        cloneVolume(cluster, options, input, signal),
+      createClone(cluster, options, input, { origin: input.name, isCloneOfVolume: true }, (warnings) =>
+        cloneVolume(cluster, options, input, signal, warnings),
       ),
     cloneFile(input, { principal }) {
       const work = (job: JobControl) =>
@@ -105,6 +105,7 @@ async function cloneVolume(
   { exports }: CloneOptions,
   { name, body }: Input<'cloneVolume'>,
   signal: AbortSignal,
+  warnings: string[],
 ): Promise<VolumeRecord> {
   const volume = await cluster.find(name);
   if (volume.kind !== 'volume')
@@ -118,7 +119,11 @@ async function cloneVolume(
       'invalid-argument',
       `size ${body.size} is below that of volume '${volume.name}', ${volume.sizeBytes}`,
     );
-  return exports.cloneVolume(volume, signal, (snapshot) => cloneSnapshot(cluster, snapshot, body));
+  return exports.cloneVolume(volume, signal, async (snapshot) => {
+    const clone = await cloneSnapshot(cluster, snapshot, body);
+    warnings.push(...syncWarnings(snapshot, volume.name));
+    return clone;
+  });
 }
 
 /** Appends warnings for the operator to `warnings`. */

@@ -13,6 +13,7 @@ import { type ClusterAccess, hadNoEffect } from '../../cluster/cluster-access.ts
 import { doubtOf, type VolumeRecord } from '../../registry/index.ts';
 import { cleanUpInBackground } from './cleanup.ts';
 import { removeRecord, removeVolume } from './removing.ts';
+import { markSnapshot, syncMounts } from './synced-snapshots.ts';
 import type { VolumeChange } from './volume-change.ts';
 
 interface Terms {
@@ -86,7 +87,9 @@ export class FormerState {
 
   private async snapshotToTrash(change: VolumeChange, name: string): Promise<void> {
     const { cluster, signal } = this;
-    const { id } = await change.send('snapshot', { name, volumeName: change.record.name, exporter: cluster.node });
+    const mark = await syncMounts(cluster, change.record, signal);
+    const snapshot = await change.send('snapshot', { name, volumeName: change.record.name, exporter: cluster.node });
+    const { id } = await markSnapshot(cluster, snapshot, mark);
     const query = { ifExists: false, permanent: false, minRetentionMs: this.terms.minRetentionMs };
     const expiresAt = (await removeVolume(cluster, { name: `id:${id}`, query }, signal))?.expiresAt;
     // An admin has turned the trash off meanwhile.

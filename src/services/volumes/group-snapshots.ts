@@ -12,6 +12,7 @@ import { type ClusterAccess, mayRepeat } from '../../cluster/cluster-access.ts';
 import { type Registry, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../../registry/index.ts';
 import { coordinateGroup } from '../../volume/index.ts';
 import { refuseBackupName } from './keeping.ts';
+import { markSnapshot, syncMounts, withSyncWarnings } from './synced-snapshots.ts';
 import { volumeView } from './views.ts';
 import { refuseAbandoned } from './volume-change.ts';
 
@@ -44,7 +45,7 @@ export function groupSnapshotHandlers(cluster: ClusterAccess) {
           ),
         GROUP_RETRY,
       );
-      return snapshots.map((snapshot) => volumeView(registry, snapshot));
+      return snapshots.map((snapshot) => withSyncWarnings(volumeView(registry, snapshot)));
     },
   } satisfies Partial<AdminHandlers>;
 }
@@ -63,10 +64,14 @@ export async function takeGroup(
     throw new ArchipelagoError('exists', `the name '${taken.name}' is taken`, {
       hint: run ? 'rename that snapshot' : 'choose another suffix',
     });
+  const marks = await Promise.all(sources.map(({ volume }) => syncMounts(cluster, volume, signal)));
+  refuseAbandoned(signal);
+  // The writes of a sync may have moved a volume.
+  const ownerOf = (volume: VolumeRecord) => nodeFor(cluster, cluster.registry.byId(volume.id) ?? volume);
   attempts.set(cluster, (attempts.get(cluster) ?? 0) + 1);
-  return coordinateGroup({
+  const snapshots = await coordinateGroup({
     group: `${cluster.node}/${cluster.livenessEpoch()}/${attempts.get(cluster)}`,
-    members: sources.map(({ volume }) => ({ id: volume.id, name: volume.name, node: nodeFor(cluster, volume) })),
+    members: sources.map(({ volume }) => ({ id: volume.id, name: volume.name, node: ownerOf(volume) })),
     clock: cluster.clock,
     call: (node, request, timeoutMs) => cluster.atNode(node, 'groupStep', request, timeoutMs),
     publish(points) {
@@ -77,6 +82,7 @@ export async function takeGroup(
       return cluster.propose({ type: 'snapshotGroup', ...fields });
     },
   });
+  return Promise.all(snapshots.map((snapshot, place) => markSnapshot(cluster, snapshot, marks[place] ?? null)));
 }
 
 export async function findSources(

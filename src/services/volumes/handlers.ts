@@ -23,6 +23,7 @@ import { removeVolume } from './removing.ts';
 import { renameAndWarn } from './renaming.ts';
 import { formerNamesView } from './reserved-names.ts';
 import { revertVolume } from './reverting.ts';
+import { takeSyncedSnapshot, withSyncWarnings } from './synced-snapshots.ts';
 import { volumeUri } from './uris.ts';
 import { holdView, volumeView } from './views.ts';
 import { refuseAbandoned, type VolumeChange } from './volume-change.ts';
@@ -67,7 +68,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
       createIfMissing(cluster, { name, force, kind: 'snapshot', origin }, query, async () => {
         refuseBackupName(name);
         return takeSnapshot(cluster, origin, name, signal);
-      }),
+      }).then(withSyncWarnings),
     async resizeVolume(input, { signal }) {
       const formerState = new FormerState(cluster, 'shrink', input.body, signal);
       const record = await resizeVolume(cluster, input, signal, formerState);
@@ -141,9 +142,7 @@ export async function takeSnapshot(
   // The owner would detect this too, but only after doing the work.
   if (registry.isTaken(name))
     throw new ArchipelagoError('exists', `the name '${name}' is taken`, { hint: 'choose another name' });
-  return changeVolume(cluster, { volume, first, signal }, (change) =>
-    change.send('snapshot', { name, volumeName: change.record.name, exporter }),
-  );
+  return takeSyncedSnapshot(cluster, { volume, first, signal }, () => ({ name, exporter }));
 }
 
 export async function labelVolume(

@@ -73,6 +73,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'io-errors': { check: 'data' },
   'attach-failing': { check: 'data' },
   'writer-refused': { check: 'data' },
+  'snapshot-unsynced': { check: 'data' },
   'client-limit': {
     check: 'file-limits',
     severity: 'error',

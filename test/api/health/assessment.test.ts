@@ -171,6 +171,7 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'waiting: a at node n2.',
     probes({}, { waitingDevices: [{ kind: 'volume', name: 'a' }] }),
   ],
+  ['warning snapshot-unsynced', 'of volume web may lack', { unsynced: [{ name: 'web' }] }],
   ['warning writer-refused', 'attached: a at node n2.', probes({}, { refusedWriters: [{ name: 'a' }] })],
   ['critical io-errors', 'on volume a (corrupt) and volume b (corrupt).', probes(failedIo('a'), failedIo('a', 'b'))],
   ['critical attach-failing', 'n2 could not attach volume a', probes({}, { attachErrors: failedIo('a').ioErrors })],

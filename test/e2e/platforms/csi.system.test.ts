@@ -49,7 +49,8 @@ requireTools(['root', 'perl', 'losetup', 'mkfs.ext4', 'resize2fs', 'blkid', 'fsc
     });
     const oldPod = await startPod(oldDriver, volume!.volumeId);
     const data = randomBytes(2 ** 16).toString('hex');
-    writeFileSync(oldPod.file, data, { flush: true });
+    // The snapshot syncs the mount.
+    writeFileSync(oldPod.file, data);
     const { snapshot } = await oldDriver.controller.CreateSnapshot({
       sourceVolumeId: oldPod.volumeId,
       name: 'snapshot-1',

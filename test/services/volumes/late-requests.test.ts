@@ -54,7 +54,7 @@ test('every method of a node is classified', () => {
   // These carry a term, a liveness epoch or a unique id, and apply to nothing else.
   const addressed = 'heartbeat report cancelJob task drainTask changeShared pollBackupWorker stopBackupWorker';
   // These bring forward work that is safe at any time.
-  const triggers = 'collectNow releaseGenerations saveBackup checkBackupTarget repairIndex';
+  const triggers = 'collectNow releaseGenerations saveBackup checkBackupTarget repairIndex syncMounts';
   const queries = `audit checkIndex clients collection diff drainState eventHistory findVoters indexProgress job jobResult
     jobs load measure reaches relay reportedClients reportedStatuses settle stats status storedBlocks volumeLoad
     health objectLoad loadHistory backupKey skippedScans usedKeySlots`;

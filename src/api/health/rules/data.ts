@@ -1,12 +1,31 @@
 /** The health rules for stored data: damage, lost writes, and the consequences of a recovery. */
 import type { HealthFacts } from '../facts.ts';
-import { type Affected, affectedOf, type HealthProblem, listOf, namesOf, type RuleResults } from '../problem.ts';
+import {
+  type Affected,
+  affectedOf,
+  type HealthProblem,
+  listOf,
+  namesOf,
+  problemOf,
+  type RuleResults,
+} from '../problem.ts';
 
 /** The registry never forgets lost writes, so they count as a problem for a limited time. */
 const LOST_WRITES_MS = 24 * 3_600_000;
 
 export function checkData(facts: HealthFacts): RuleResults {
-  return [checkDamage(facts), checkLostWrites(facts), ...checkRecovery(facts)];
+  return [checkDamage(facts), checkLostWrites(facts), checkUnsynced(facts), ...checkRecovery(facts)];
+}
+
+function checkUnsynced({ unsynced = [] }: HealthFacts): HealthProblem | false {
+  return problemOf('snapshot-unsynced', 'volume', unsynced, (volumes) => ({
+    message:
+      `The newest snapshot or backup of ${namesOf('volume', volumes)} may lack recent files, ` +
+      'because the mounted file system could not be synced.',
+    hint:
+      'Check `archipelago volume mapped` on the host of the mount, and take another snapshot. ' +
+      'Unmap and mount a volume again if version 0.7.0 has mapped it.',
+  }));
 }
 
 function checkDamage({ scrub }: HealthFacts): HealthProblem | false {

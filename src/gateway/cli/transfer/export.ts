@@ -12,7 +12,14 @@ import {
 } from '../../../api/client/snapshot-damage.ts';
 import { TransferJob, type TransferSession } from '../../../api/client/transfer-job.ts';
 import { onAbort } from '../../../api/jobs/job.ts';
-import { ArchipelagoError, assert, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Clock,
+  MAX_VOLUME_NAME_BYTES,
+  retryUntil,
+  syncWarnings,
+} from '../../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../../images/copy.ts';
 import { type DestinationOptions, type ImageDestination, openDestination } from '../../../images/destination.ts';
 import { nbdSource } from '../../../images/endpoints.ts';
@@ -62,8 +69,9 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
       };
       const copying = { ...context, job, confirm };
       await copyOut(snapshot, volume.allocatedBytes, request, copying, AbortSignal.any([signal, lost]));
-      const warning = describeDamage(volume.name, before, after);
-      return { ...volume, destination, size: snapshot.size, ...(warning !== null && { warnings: [warning] }) };
+      const damage = describeDamage(volume.name, before, after);
+      const warnings = syncWarnings(snapshot, snapshot.origin ?? volume.name).concat(damage ?? []);
+      return { ...volume, destination, size: snapshot.size, ...(warnings.length > 0 && { warnings }) };
     } catch (error) {
       if (lost.aborted) throw withIncompleteImage(lost.reason, error);
       throw error;

@@ -188,7 +188,8 @@ function addSnapshotCommand(volume: Command, session: CliSession): void {
     summary: 'Create a snapshot of a volume',
     details:
       'The snapshot is a read-only, crash-consistent, point-in-time image. ' +
-      'No data is copied, and the volume stays online. A single argument VOLUME@NAME is the name of the snapshot, ' +
+      'No data is copied, and the volume stays online. A mounted volume is synced first, so the snapshot has all ' +
+      'closed files. A single argument VOLUME@NAME is the name of the snapshot, ' +
       'and the part before its last @ is the volume.',
     options: [
       labelOption(),
@@ -205,6 +206,7 @@ function addSnapshotCommand(volume: Command, session: CliSession): void {
         query: { ifMissing: options.ifMissing },
         body: { name: checkedName(name), force: options.force },
       });
+      warn(created.warnings);
       await warnOfUnknownAccounts(call, labels?.[ACCOUNT_LABEL]);
       return { json: await ensureLabels(api, created, labels), text: volumeLine(createdVerb(options), created) };
     },

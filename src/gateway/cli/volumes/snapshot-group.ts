@@ -1,6 +1,7 @@
 /** `archipelago volume snapshot-group`. */
 import { type Command, Option } from 'commander';
 import { MAX_GROUP_VOLUMES } from '../../../api/volumes/group-snapshots.ts';
+import { warn } from '../../../terminal/output.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { checkedName } from '../options/volume-names.ts';
 import { volumeLine } from '../views.ts';
@@ -20,6 +21,7 @@ export function addSnapshotGroupCommand(volume: Command, session: CliSession): v
         volumes: rest.map((name) => checkedName(name, 'volume')),
       };
       const snapshots = await api('snapshotGroup', { query: { ifMissing }, body });
+      warn(snapshots.flatMap(({ warnings = [] }) => warnings));
       const lines = snapshots.map((snapshot) => volumeLine(ifMissing ? 'Ensured' : 'Created', snapshot));
       return { json: snapshots, text: lines.join('\n') };
     },

@@ -7,6 +7,7 @@ import { LAUNCHER } from '../../../../chaos/process/programs.ts';
 import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { eventually, sleep } from '../../../../chaos/process/wait.ts';
 import { IO_TIMEOUT_MS, OutageHost, type Setting, type Writer } from './host.ts';
+import { reportFailedSyncs, reportPreviousVersion, syncFromOtherNode, syncInEveryWay } from './syncs.ts';
 
 /** The owner holds each attempt of a write for ten seconds, before it reports the full store. */
 const FULL_STORE_MS = 2 * 10_000 + IO_TIMEOUT_MS;
@@ -218,6 +219,7 @@ async function outliveUpgrade(setting: Setting): Promise<void> {
 export const MAIN_SCENARIOS = {
   'keeps every byte through a full store and a missing node': surviveOutages,
   'ends its wait with a forced unmap while the node is missing': endWaitWithoutNode,
+  'has its closed files in the snapshots that another node takes': syncFromOtherNode,
 };
 
 export const VARIANTS = {
@@ -226,6 +228,9 @@ export const VARIANTS = {
   'waits for a displaced store and a lost quorum, with an owner of version 0.7.0': surviveClusterOutages,
   'fails when its host is fenced, and the unmap reports that': failWhenFenced,
   'waits for space if version 0.7.0 has mapped it, and for its node after another map': outliveUpgrade,
+  'has its closed files in exports, clones and scheduled runs, also frozen or after a restart': syncInEveryWay,
+  'has a failed sync reported, for a hung helper, a full store and a dead helper': reportFailedSyncs,
+  'has a failed sync reported if version 0.7.0 has mapped it, or its node is down': reportPreviousVersion,
 };
 
 export const SCENARIOS: Readonly<Record<string, (setting: Setting) => Promise<void>>> = {

@@ -7,6 +7,7 @@ import { loadConfig } from '../../../../src/daemon/config.ts';
 import { hasFront } from '../../../../src/daemon/front/link.ts';
 import { maxNbdClients } from '../../../../src/daemon/open-files.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
+import { unixNbdUri } from '../../../../src/nbd/uri.ts';
 import { createCertificate, type Pair, selfSignedCertificate } from '../../../sockets/certificate.ts';
 import type { Cluster } from '../cluster.ts';
 import { LAUNCHER, run } from '../processes.ts';
@@ -101,6 +102,19 @@ export const NODE_FAULTS: readonly Fault[] = [
       const client = await connect();
       await expect(client.write(0, new Uint8Array(4096))).rejects.toThrow();
       return () => client.close();
+    },
+  },
+  {
+    name: 'a snapshot of a mount of the previous version',
+    findings: { 'snapshot-unsynced': 'warning' },
+    affects: 'mounted',
+    async cause(cluster) {
+      await cluster.createVolume('mounted', '1M');
+      await cluster.json('volume', 'label', 'mounted', 'kubernetes/usage=ext4:ReadWriteOnce');
+      await cluster.admin('n1').request('openVolume', { name: 'mounted', body: { shared: false } });
+      const device = await NbdClient.connect(unixNbdUri(cluster.node('n1').nbdSocket, 'device/mounted'));
+      await cluster.json('volume', 'snapshot', 'mounted@unsynced');
+      return () => device.close().then(() => cluster.json('volume', 'snapshot', 'mounted@synced'));
     },
   },
   {

@@ -24,6 +24,7 @@ import {
   showDialog,
   Table,
   toast,
+  toastWarnings,
 } from '../../ui.ts';
 import { migrate } from './changing.tsx';
 import { timeSuffix } from './creating.tsx';
@@ -209,9 +210,11 @@ export function snapshotAll(targets: readonly Target[]): void {
   const title = `Snapshot ${describeTargets(volumes)}`;
   const submit = async ({ suffix = '', group }: FormValues) => {
     if (group) return snapshotGroup(volumes, suffix);
-    const apply = async (target: Target) => {
+    const apply = async (target: Target, warnings: string[]) => {
       const body = { name: `${target.name}@${suffix}` };
-      return `created ${(await api('snapshotVolume', { name: await addressOf(target), body })).name}`;
+      const snapshot = await api('snapshotVolume', { name: await addressOf(target), body });
+      warnings.push(...(snapshot.warnings ?? []));
+      return `created ${snapshot.name}`;
     };
     void runBulk(targets, { title, notForSnapshots: 'It is a snapshot.', apply });
   };
@@ -238,6 +241,7 @@ async function snapshotGroup(targets: readonly Target[], suffix: string): Promis
   const volumes = await Promise.all(targets.map(addressOf));
   const snapshots = await api('snapshotGroup', { body: { suffix, volumes } });
   toast(`Created ${formatList(snapshots.map(({ name }) => name))}.`);
+  toastWarnings(snapshots.flatMap(({ warnings = [] }) => warnings));
 }
 
 export function labelAll(targets: readonly Target[]): void {

@@ -114,8 +114,9 @@ export function cloneImage(image = ''): void {
 
 export function takeSnapshot(volume: Target): void {
   const submit = async ({ name = '' }: FormValues) => {
-    await api('snapshotVolume', { name: await addressOf(volume), body: { name } });
+    const { warnings } = await api('snapshotVolume', { name: await addressOf(volume), body: { name } });
     toast(`Created snapshot ${name}.`);
+    toastWarnings(warnings);
   };
   showDialog(
     <FormDialog title="Take a snapshot" action="Take snapshot" onSubmit={submit}>
