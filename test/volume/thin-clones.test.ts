@@ -41,7 +41,7 @@ class Host {
   readonly pauses = vi.spyOn(this.limiter, 'pause');
   readonly volumes: Volumes;
   damagedIndex: number | null = null;
-  level = LATEST_LEVEL;
+  level: number = LATEST_LEVEL;
   private readonly devices = new Map<string, Device>();
 
   constructor() {
