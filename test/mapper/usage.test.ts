@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { GcFixture } from '../../chaos/fixtures/gc.ts';
-import type { Generation, VolumeId } from '../../src/base/index.ts';
+import { backupSnapshotName, type Generation, type VolumeId } from '../../src/base/index.ts';
 import type { SpaceMeter } from '../../src/blocker/index.ts';
 import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
 import type { SpaceScanOptions } from '../../src/mapper/usage/scan.ts';
@@ -209,6 +209,21 @@ describe('a space scan', () => {
     await fixture.write(volume, 0);
     return { fixture, volume, snapshot, sharedBytes: sizeOf(naming, 1) };
   }
+
+  it("counts a backup's snapshot with its volume, unless it is protected", async () => {
+    const { fixture, volume, snapshot, sharedBytes } = await volumeWithSnapshot();
+    const apart = await scan(fixture);
+    const totalBytes = apart.store.exclusiveBytes + sharedBytes;
+    fixture.registry.do({ type: 'label', id: volume, labels: { team: 'sales' } });
+    fixture.registry.do({ type: 'rename', id: snapshot, name: backupSnapshotName('volume', '0'.repeat(16)) });
+    const report = await scan(fixture);
+    const whole = { exclusiveBytes: totalBytes, sharedBytes: 0 };
+    expect(usageOf(report, volume)).toMatchObject(whole);
+    expect(usageOf(report, snapshot)).toEqual({ ...usageOf(apart, snapshot), countsWithVolume: true });
+    expect(report).toMatchObject({ store: whole, groups: [[{ value: 'sales', volumes: 1, ...whole }]] });
+    fixture.registry.do({ type: 'protect', id: snapshot, isProtected: true });
+    expect((await scan(fixture)).volumes).toEqual(apart.volumes);
+  });
 
   it('reads a shared page once', async () => {
     const { fixture, snapshot, volume } = await volumeWithSnapshot();

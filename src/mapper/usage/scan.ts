@@ -2,7 +2,7 @@
  * A space scan: measures what each volume and snapshot, and each group of them, uses alone and what it shares. It only
  * reads the store. If the store's items do not fit into memory, each of several passes covers a share of them.
  */
-import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, temporaryKindOf, type VolumeId } from '../../base/index.ts';
 import { logOf } from '../../registry/generations.ts';
 import { isHidden, type VolumeRecord } from '../../registry/index.ts';
 import { Inventory, InventoryOverflow, type StoreShare } from './inventory.ts';
@@ -22,6 +22,8 @@ export interface VolumeSpace extends SpaceUsage {
   readonly logId: VolumeId;
   /** True for the trash, the object index and the snapshots that it keeps. Their figures are 0. */
   readonly isHidden: boolean;
+  /** True for an internal snapshot that counts with its volume. Its own figures are what its removal alone frees. */
+  readonly countsWithVolume: boolean;
   /** Why the map cannot be read. The figures are too low then. */
   problem: string | null;
 }
@@ -95,14 +97,19 @@ class Totals {
   }
 
   add(footprints: readonly Footprint[], sizes: Float64Array): void {
-    const visible = footprints.filter(({ record }) => !isHidden(record.name));
-    const ofTrash = footprints.flatMap(({ record, sets }) => (record.trashed ? sets : []));
-    const ofObjects = footprints.flatMap(({ record, sets }) => (isHidden(record.name) && !record.trashed ? sets : []));
+    const internal = findInternalSnapshots(footprints);
+    const units = mergeIntoVolumes(footprints, internal);
+    const visible = units.filter(({ record }) => !isHidden(record.name));
+    const ofTrash = units.flatMap(({ record, sets }) => (record.trashed ? sets : []));
+    const ofObjects = units.flatMap(({ record, sets }) => (isHidden(record.name) && !record.trashed ? sets : []));
     const others = [ofTrash, ofObjects];
-    this.addRecords(footprints);
+    this.addRecords(footprints, internal);
+    if (internal.size > 0) this.addInternal(footprints, internal, sizes);
     const { groups, sharedBytes, unusedBytes } = tally([...visible.map(({ sets }) => sets), ...others], sizes);
-    for (const [place, { record }] of visible.entries()) {
-      addUsage(this.volumes.get(logOf(record))!, groups[place]!);
+    for (const [place, { record, problem }] of visible.entries()) {
+      const volume = this.volumes.get(logOf(record))!;
+      addUsage(volume, groups[place]!);
+      volume.problem ??= problem;
       this.store.exclusiveBytes += groups[place]!.exclusiveBytes;
     }
     this.store.sharedBytes += sharedBytes;
@@ -122,16 +129,27 @@ class Totals {
     }
   }
 
-  private addRecords(footprints: readonly Footprint[]): void {
+  private addInternal(footprints: readonly Footprint[], internal: ReadonlySet<Footprint>, sizes: Float64Array): void {
+    const { groups } = tally(
+      footprints.map(({ sets }) => sets),
+      sizes,
+    );
+    for (const [place, footprint] of footprints.entries())
+      if (internal.has(footprint)) addUsage(this.volumes.get(logOf(footprint.record))!, groups[place]!);
+  }
+
+  private addRecords(footprints: readonly Footprint[], internal: ReadonlySet<Footprint>): void {
     const { volumes } = this;
     const isSame =
       footprints.length === volumes.size &&
       footprints.every(({ record }) => volumes.get(logOf(record))?.isHidden === isHidden(record.name));
     this.isConsistent &&= this.isFirstPass || isSame;
     this.isFirstPass = false;
-    for (const { record, problem } of footprints) {
+    for (const footprint of footprints) {
+      const { record, problem } = footprint;
       const [id, logId] = [record.id, logOf(record)];
-      const empty = { id, logId, isHidden: isHidden(record.name), exclusiveBytes: 0, sharedBytes: 0, problem };
+      const flags = { isHidden: isHidden(record.name), countsWithVolume: internal.has(footprint) };
+      const empty = { id, logId, ...flags, exclusiveBytes: 0, sharedBytes: 0, problem };
       const volume = volumes.get(logId) ?? empty;
       volume.problem ??= problem;
       volumes.set(logId, volume);
@@ -144,6 +162,29 @@ class Totals {
     const volumes = [...this.volumes.values()].sort((a, b) => largestFirst(a, b) || a.id - b.id);
     return { volumes, groups, store, isConsistent };
   }
+}
+
+/** Returns the snapshots that backups and exports have taken for their own use. None outlasts its volume. */
+function findInternalSnapshots(footprints: readonly Footprint[]): Set<Footprint> {
+  const ids = new Set<VolumeId | null>(footprints.map(({ record }) => record.id));
+  const isInternal = ({ record }: Footprint) => {
+    const kind = temporaryKindOf(record);
+    return (kind === 'backup' || kind === 'export') && !record.protected && !record.trashed && ids.has(record.originId);
+  };
+  return new Set(footprints.filter(isInternal));
+}
+
+/** Returns the other footprints, in which each volume has the sets of its internal snapshots too. */
+function mergeIntoVolumes(footprints: readonly Footprint[], internal: ReadonlySet<Footprint>): Footprint[] {
+  const byVolume = Map.groupBy(internal, ({ record }) => record.originId);
+  return footprints.flatMap((footprint) => {
+    if (internal.has(footprint)) return [];
+    const snapshots = byVolume.get(footprint.record.id);
+    if (snapshots === undefined) return footprint;
+    const parts = [footprint, ...snapshots];
+    const problem = parts.find((part) => part.problem !== null)?.problem ?? null;
+    return { ...footprint, sets: parts.flatMap(({ sets }) => sets), problem };
+  });
 }
 
 /** A key may be the name of a property of `Object.prototype`. */

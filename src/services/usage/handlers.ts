@@ -27,7 +27,7 @@ export function usageHandlers(cluster: ClusterAccess, config: NodeConfig, runJob
         const matches = (record: VolumeRecord) => (named === null || record.id === named.id) && passes(record);
         const accepts = ({ volumes }: ScanResult) =>
           named === null || volumes.some(({ logId, isHidden }) => logId === logOf(named) && !isHidden);
-        const views = await (await scan(job, { maxAgeMs, accepts })).volumes(matches, limit);
+        const views = await (await scan(job, { maxAgeMs, accepts })).volumes(matches, limit, named?.id);
         if (named === null || views.length > 0 || !matches(await cluster.find(`id:${named.id}`))) return views;
         throw new ArchipelagoError('unavailable', `volume '${named.name}' was reverted during the scan`, {
           hint: 'try again',

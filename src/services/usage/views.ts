@@ -45,11 +45,16 @@ export class UsageViews {
     return views;
   }
 
-  /** Omits the volumes that have been removed since the scan. */
-  async volumes(matches: (record: VolumeRecord) => boolean, limit = Number.POSITIVE_INFINITY): Promise<UsageView[]> {
+  /** Omits the volumes that have been removed since the scan. An internal snapshot appears only as `namedId`. */
+  async volumes(
+    matches: (record: VolumeRecord) => boolean,
+    limit = Number.POSITIVE_INFINITY,
+    namedId: VolumeId | null = null,
+  ): Promise<UsageView[]> {
     const views: UsageView[] = [];
     await visitInSlices(this.scan.volumes, (volume) => {
-      const record = volume.isHidden ? null : this.recordOf(volume);
+      const isOmitted = volume.isHidden || (volume.countsWithVolume && volume.id !== namedId);
+      const record = isOmitted ? null : this.recordOf(volume);
       if (record !== null && matches(record)) views.push(this.volume(volume, record));
       return views.length < limit;
     });

@@ -102,7 +102,7 @@ it('a removal outdates only the rows that share blocks, and a recovery makes all
   const { registry } = harness;
   const volumes = [0, 1, 1].map((sharedBytes, place) => {
     const { id } = harness.create(`v${place}`);
-    return { id, logId: id, isHidden: false, exclusiveBytes: 1, sharedBytes, problem: null };
+    return { id, logId: id, isHidden: false, countsWithVolume: false, exclusiveBytes: 1, sharedBytes, problem: null };
   });
   const store = { exclusiveBytes: 3, sharedBytes: 1, trashBytes: 0, objectBytes: 0, unreferencedBytes: 0 };
   const scan = { volumes, groups: new Map(), store, status: null, isConsistent: true, measuredAt: '' };

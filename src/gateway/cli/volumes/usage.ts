@@ -36,7 +36,8 @@ export function addUsageCommand(volume: Command, session: CliSession): void {
     details:
       'EXCLUSIVE is what its permanent removal frees. SHARED is what other volumes, snapshots or objects use ' +
       'too. With --by, a row shows what removing its whole group frees, which can be more than the sum of the ' +
-      'separate figures. The command reads all maps, and changes nothing.',
+      'separate figures. The snapshots that backups and exports take count with their volume. The command reads all ' +
+      'maps, and changes nothing.',
     options: [
       repeatable('--label <key=value>', 'only those with this label'),
       repeatable('--account <name>', 'only those of this account'),
