@@ -124,7 +124,7 @@ const adoptionView = (z: Zod) =>
     unprunedSchedules: z
       .array(z.string())
       .exactOptional()
-      .describe('schedules that prune nothing until an update sets their retention; absent if empty'),
+      .describe('schedules that prune nothing until `backup confirm` or a new retention; absent if empty'),
     collects: z.boolean().describe('GC is enabled again'),
   });
 

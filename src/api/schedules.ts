@@ -108,6 +108,7 @@ const scheduleView = (z: Zod) =>
     targetId: z.string().nullish(),
     encrypted: z.boolean().optional(),
     paused: z.boolean().optional(),
+    awaitsConfirmation: z.boolean().optional().describe('it is paused from a recovery until `backup confirm`'),
     createdAt: timestamp(z),
     supersededBy: z
       .object({ clusterId: z.string(), noticedAt: timestamp(z) })
@@ -118,7 +119,7 @@ const scheduleView = (z: Zod) =>
     runningSince: timestamp(z).nullable(),
     lastSuccessAt: timestamp(z).nullable().describe('the end of the last run that was `ok`'),
     overdue: z.boolean().describe('two runs have been due since the last one without an error'),
-    pruningSuspended: z.boolean().describe('true from a recovery until an update sets the retention'),
+    pruningSuspended: z.boolean().describe('true from a recovery until `backup confirm` or a new retention'),
     unfinishedSweep: z
       .object({ startedAt: timestamp(z), errors: z.array(errorBody(z)) })
       .exactOptional()

@@ -45,6 +45,7 @@ const standbySummary = (z: Zod) =>
     lagSeconds: z.number().nullable().describe('its age; null before the first run, and after the promotion'),
     lagging: z.boolean().describe('no run was applied, or two later ones are overdue'),
     problem: errorBody(z).nullable().describe('why the last pass over the target has failed, or is waiting'),
+    awaitsConfirmation: z.boolean().optional().describe('it is paused from a recovery until `backup confirm`'),
     bytesPerSecond: z.number().nullable().optional().describe('the bandwidth limit'),
     exposesSource: z
       .boolean()

@@ -18,6 +18,8 @@ export const FEATURES = {
   firstUsers: 8,
   /** The job of a schedule's manual run names its caller. */
   runCallers: 8,
+  /** A recovery marks the schedules and the standby that it stops, and `backup confirm` resumes only those. */
+  recoveryConfirmation: 8,
   /** A volume has one writer, unless `volume writers` allows many. */
   oneWriter: 8,
   /** Schedules and standbys record `--allow-plain`, without which an encrypted cluster's runs refuse a plain target. */

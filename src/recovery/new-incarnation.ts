@@ -91,6 +91,9 @@ export async function startIncarnation({
   // A store that was rolled back repeats incarnation numbers, so they alone do not invalidate the disk caches.
   await apply({ type: 'dropCaches', dropId: randomInt(MAX_DROP_ID) });
   await apply({ type: 'recover', incarnation });
+  // Below level 8, that command leaves the schedules running.
+  for (const { scheduleId, paused } of [...registry.schedules.values()])
+    if (!paused) await apply({ type: 'pauseSchedule', scheduleId });
 
   const own = statusRecords.get(name) ?? null;
   const record = startFile(config.raftDirectory);

@@ -49,6 +49,7 @@ const NEEDS: Partial<Record<Type, readonly Type[]>> = {
   confirmSiteRestore: ['completeSiteRestore'],
   noticePromotion: ['createSchedule'],
   acceptPromotions: ['noticePromotion'],
+  confirmStandby: ['followStandby'],
   reportBacklog: ['followStandby'],
   markStandbySource: ['followStandby'],
   checkpointReplica: ['followStandby', ...HIDDEN_SNAPSHOT],

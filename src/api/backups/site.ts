@@ -145,7 +145,7 @@ export const siteBackupOperations = {
   },
   confirmSiteRestore: {
     route: 'POST /v1/backups/confirm',
-    summary: 'Resume the schedules, lifecycle rules and expiry times that restores have paused',
+    summary: 'Resume the schedules, lifecycle rules and expiry times that restores or a recovery have paused',
     kind: 'job',
     body: (z) =>
       z
@@ -159,6 +159,7 @@ export const siteBackupOperations = {
     response: (z) =>
       z.object({
         schedules: z.array(z.string()),
+        standby: z.boolean().optional().describe('only if a recovery had paused the standby'),
         buckets: z.array(z.string()).describe('as /ACCOUNT/BUCKET'),
         source: z
           .object({ clusterId: z.string(), isAdopted: z.boolean().describe('the schedules prune its backups') })

@@ -49,6 +49,7 @@ export const HEALTH_CODES = {
   'certificate-expiring': code('Certificate expiring', 'warning'),
   'restore-unconfirmed': code('A site restore is not confirmed', 'warning'),
   'recovery-unfinished': code('The recovery is not finished', 'warning'),
+  'recovery-unconfirmed': code('The recovery is not confirmed', 'warning'),
   'volumes-doubtful': code('Doubtful volumes', 'warning'),
   'replaced-volume-in-use': code('Replaced volume in use', 'warning'),
   'schedule-superseded': code('Another cluster has taken over', 'critical'),

@@ -76,8 +76,8 @@ function addAdopt(gc: Command, session: CliSession): void {
     details:
       'Names, sizes and snapshots are taken from the registry backup in the store. ' +
       'Garbage collection then resumes, and keeps all adopted data. The command is idempotent. ' +
-      'Afterwards, check `trash ls` and `schedule ls`: existing entries no longer expire, and a schedule prunes ' +
-      'again only after `schedule update NAME --keep N`.',
+      'Afterwards, check `trash ls` and `schedule ls`: existing entries no longer expire, and schedules stay ' +
+      'paused until `backup confirm`.',
     options: [
       new Option('--dry-run', 'show the plan without changing anything'),
       new Option(
@@ -161,8 +161,8 @@ function unprunedScheduleLines(names: readonly string[] = []): string[] {
   if (names.length === 0) return [];
   return [
     '',
-    'These schedules prune nothing, because the recovery may have missed a protection or a longer retention.',
-    'Protect the snapshots that you need, then run `schedule update NAME --keep N` for each:',
+    'The recovery has paused the schedules, and may have missed a protection or a longer retention. Check both.',
+    'Unless this is a rehearsal, then run `archipelago backup confirm`. These schedules prune nothing now:',
     ...names.map((name) => `  ${name}`),
   ];
 }

@@ -152,8 +152,9 @@ export const FATES = {
     ...same('keep', 'keepDaily', 'keepWeekly', 'keepMonthly', 'keepRemovedDays'),
     ...same('parallel', 'bytesPerSecond', 'chunkBytes', 'verifyDays'),
     target: same('location', 'id', 'encrypted', 'allowPlain'),
-    // A restored schedule is also paused until the confirmation of the restore.
+    // A recovered or restored schedule is also paused until `backup confirm`: its target may be another cluster's.
     paused: 'same',
+    awaitsConfirmation: ['keep', 'ignore', 'omit'],
     // The lost history may have extended the retention. A site restore turns the suspension into a pause.
     pruningSuspended: ['keep', 'reset', 'omit'],
     createdAt: ['keep', 'ignore', 'omit'],
@@ -196,6 +197,8 @@ export const FATES = {
     target: same('location', 'id', 'encrypted', 'allowPlain'),
     applied: same('run', 'startedAt', 'appliedAt', 'allowedLagMs'),
     problem: error,
+    // A recovery sets it.
+    awaitsConfirmation: 'same',
     promotion: same('promotedAt', 'isRecorded', 'earlierIds'),
   }],
   // The recovering node registers as at any start. All others become removed nodes.

@@ -3,13 +3,14 @@
  * volumes that this registry lacks, and later epochs of those that it has. Each incarnation of a cluster therefore
  * allocates from its own range of numbers.
  */
-import { type Epoch, PAST_FEATURES } from '../../base/index.ts';
+import { type Epoch, PAST_FEATURES, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { dropRemovalsBefore } from '../gc/removals.ts';
 import { INCARNATION_RANGE, incarnationOf } from '../incarnations.ts';
 import { refusal } from '../lookup.ts';
 import { withoutOwner } from '../ownership/ownerships.ts';
 import { counter, gcRecord, type VolumeRecord } from '../records.ts';
+import type { State } from '../state.ts';
 import { countReset } from '../volumes/writers.ts';
 
 export { INCARNATION_RANGE, incarnationOf };
@@ -63,8 +64,16 @@ export const recoveryCommands = {
       for (const { code } of state.mutes()) state.removeMute(code);
       // It may also have passed the name of an account to another tenant. No account has an id below level 5.
       for (const name of [...state.accounts.keys()].sort()) state.removeAccount(name);
+      if (supports(state.level, 'recoveryConfirmation')) awaitConfirmation(state);
       return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
     PAST_FEATURES.recovery,
   ),
 };
+
+/** The recovered cluster may be a copy, as in a rehearsal, and its targets those of a cluster that is in service. */
+function awaitConfirmation(state: State): void {
+  for (const schedule of [...state.schedules.values()])
+    if (!schedule.paused) state.putSchedule({ ...schedule, paused: true, awaitsConfirmation: true });
+  if (state.standby !== null) state.putStandby({ ...state.standby, awaitsConfirmation: true });
+}

@@ -133,6 +133,8 @@ export const scheduleRecord = z.strictObject({
     .exactOptional(),
   /** Level 8: the caller who has requested the unfinished run. */
   startedBy: z.string().exactOptional(),
+  /** Level 8: the pause is that of a recovery, and not an operator's. */
+  awaitsConfirmation: flag,
 });
 
 export type KnownPromotion = Frozen<z.output<typeof knownPromotion>>;

@@ -70,17 +70,21 @@ export const scheduleCommands = {
     scheduleRecord,
     (state, { scheduleId }) => {
       const schedule = scheduleOf(state, scheduleId);
-      return schedule.paused ? schedule : state.putSchedule({ ...schedule, paused: true });
+      // The operator's pause outlasts the confirmation of a recovery.
+      const { awaitsConfirmation, ...rest } = schedule;
+      return schedule.paused && !awaitsConfirmation ? schedule : state.putSchedule({ ...rest, paused: true });
     },
     PAST_FEATURES.scheduleOptions,
   ),
 
+  /** For a schedule that a recovery has paused, it also confirms the retention. */
   resumeSchedule: command(
     { scheduleId, resumedAt: time },
     scheduleRecord,
     (state, { scheduleId, resumedAt }) => {
-      const { paused, ...schedule } = scheduleOf(state, scheduleId);
+      const { paused, awaitsConfirmation, ...schedule } = scheduleOf(state, scheduleId);
       checkTime(resumedAt);
+      if (awaitsConfirmation) delete schedule.pruningSuspended;
       return paused ? state.putSchedule({ ...schedule, resumedAt }) : schedule;
     },
     PAST_FEATURES.scheduleOptions,

@@ -142,6 +142,18 @@ export const standbyCommands = {
     FEATURES.plainTargetConsent,
   ),
 
+  /** Lets the follower continue after a recovery. */
+  confirmStandby: command(
+    { standbyId },
+    z.null(),
+    (state, { standbyId }) => {
+      const { awaitsConfirmation: _, ...standby } = standbyOf(state, standbyId);
+      state.putStandby(standby);
+      return null;
+    },
+    FEATURES.recoveryConfirmation,
+  ),
+
   /** Makes a hidden snapshot the only partial replica of its volume, so that it outlasts its session. */
   checkpointReplica: command(
     { standbyId, id: volumeId, replica: wholeReplica, copied: replica.shape.copied.unwrap() },

@@ -71,6 +71,8 @@ export const standbyRecord = standbyDefinition.extend({
   bytesPerSecond: counter.optional(),
   /** As of the last pass before the promotion. */
   backlog: backlog.optional(),
+  /** Level 8: set from a recovery until its confirmation. No follower runs meanwhile. */
+  awaitsConfirmation: z.literal(true).optional(),
 });
 
 export type AppliedRun = Frozen<z.output<typeof appliedRun>>;

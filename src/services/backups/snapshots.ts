@@ -42,7 +42,9 @@ export async function skipKnownIds(cluster: ClusterAccess, lastKnownId = 0): Pro
   if (nextVolumeId + countSkippedIds(nextVolumeId, lastKnownId) <= lastKnownId) {
     const cause = `this cluster cannot reach volume id ${lastKnownId}, which its backups in the target have used`;
     throw new ArchipelagoError('conflict', `${cause}, so restores would prefer them to a new backup`, {
-      hint: 'use a new target: the cluster was rolled back to before a recovery, or a recovered copy has used this one',
+      hint:
+        'if a recovered copy of this cluster has used the target, remove its runs and backups with `archipelago ' +
+        'backup rm`; if this cluster was rolled back to before a recovery, use a new target',
     });
   }
   await cluster.propose({ type: 'skipVolumeIds', lastForeignId: lastKnownId });

@@ -17,6 +17,7 @@ export const STANDBY_EVENTS = {
   reportStandby: null,
   reportBacklog: null,
   limitStandby: null,
+  confirmStandby: null,
   checkpointReplica: null,
   markStandbySource: null,
   recordReplica: null,

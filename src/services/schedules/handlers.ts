@@ -13,13 +13,14 @@ import { beginRun } from './run.ts';
 import { splitGroupWarnings, volumesOf } from './selection.ts';
 import { createSchedule, updateSchedule } from './settings.ts';
 import { checkActiveTargets, type ScheduleOptions } from './targets.ts';
+import { awaitsConfirmation, unconfirmedRecovery } from './unconfirmed-recovery.ts';
 import { scheduleView, scheduleViews } from './views.ts';
 
 export type { ScheduleOptions };
 
 export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOptions) {
   const { registry, clock } = cluster;
-  const view = (schedule: Schedule) => scheduleView(schedule, clock.wallMs());
+  const view = (schedule: Schedule) => scheduleView(registry, schedule, clock.wallMs());
   function details(schedule: Schedule, targetWarnings: readonly string[] = []) {
     const warnings = [...targetWarnings, ...splitGroupWarnings(registry, schedule)];
     const forecast = forecastOf(schedule, clock.wallMs());
@@ -52,6 +53,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       if (schedule.paused && awaitsRestore(registry, schedule)) throw incompleteRestore();
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null && !query.force) throw superseded;
+      if (schedule.awaitsConfirmation && superseded === null) throw unconfirmedRecovery(`the schedule '${name}'`);
       await acceptPromotions(cluster, schedule);
       return details(await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() }));
     },
@@ -59,6 +61,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       const schedule = await findToChange(cluster, name, principal);
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null) throw superseded;
+      if (awaitsConfirmation(registry, schedule)) throw unconfirmedRecovery(`the schedule '${name}'`);
       const caller = supports(registry.level, 'runCallers') && { startedBy: principal.name };
       return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule, { type: 'beginRun', ...caller }));
     },

@@ -60,7 +60,7 @@ export async function checkActiveTargets(cluster: ClusterAccess, options: Schedu
   await cluster.barrier();
   const { schedules, standby } = cluster.registry;
   const targets = [...schedules.values()].flatMap(({ target, paused }) => (target === null || paused ? [] : target));
-  if (standby?.promotion === null) targets.push(standby.target);
+  if (standby?.promotion === null && !standby.awaitsConfirmation) targets.push(standby.target);
   const distinct = new Map(targets.map((target) => [`${target.id} ${target.location}`, target]));
   const ended = new AbortController();
   const checking = AbortSignal.any([signal, ended.signal]);

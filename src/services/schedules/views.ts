@@ -8,12 +8,14 @@ import { openPromotionsOf } from '../../registry/index.ts';
 import { unfinishedSweepOf } from './backups/sweeps.ts';
 import { dueMs, nextMatchMs, overdueMs } from './cron.ts';
 import { repeatMs } from './repeat.ts';
+import { awaitsConfirmation } from './unconfirmed-recovery.ts';
 
-export function scheduleViews({ schedules }: Registry, wallMs: number): ScheduleView[] {
-  return [...schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1)).map((each) => scheduleView(each, wallMs));
+export function scheduleViews(registry: Registry, wallMs: number): ScheduleView[] {
+  const schedules = [...registry.schedules.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+  return schedules.map((each) => scheduleView(registry, each, wallMs));
 }
 
-export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
+export function scheduleView(registry: Registry, schedule: Schedule, wallMs: number): ScheduleView {
   const { scheduleId, name, labels, cron, target, createdAt, runningSince, lastSuccessAt, paused = false } = schedule;
   const repeatAtMs = repeatMs(schedule);
   const promotion = openPromotionsOf(schedule).at(-1);
@@ -40,6 +42,7 @@ export function scheduleView(schedule: Schedule, wallMs: number): ScheduleView {
     verifyDays: schedule.verifyDays ?? null,
     createdAt,
     paused,
+    ...(awaitsConfirmation(registry, schedule) && { awaitsConfirmation: true }),
     ...(promotion && { supersededBy: { clusterId: promotion.clusterId, noticedAt: promotion.noticedAt } }),
     nextRunAt: new Date(paused ? nextMatchMs(schedule, wallMs) : dueMs(schedule, wallMs)).toISOString(),
     repeatAt: repeatAtMs === Infinity ? null : new Date(repeatAtMs).toISOString(),

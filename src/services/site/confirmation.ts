@@ -1,4 +1,4 @@
-/** Ends a site restore, and resumes what it has paused. */
+/** Ends a site restore or a recovery, and resumes what it has paused. */
 import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { startJob } from '../../api/jobs/job.ts';
@@ -9,6 +9,7 @@ import type { AccountOptions } from '../accounts/handlers.ts';
 import { resumeObjectDeletion } from '../backups/object-transfers.ts';
 import { listJobs } from '../jobs/handlers.ts';
 import { awaitsRestore, incompleteRestore } from '../schedules/incomplete-restore.ts';
+import { awaitsConfirmation } from '../schedules/unconfirmed-recovery.ts';
 
 export function confirmationHandlers(cluster: ClusterAccess, options: AccountOptions) {
   return {
@@ -47,18 +48,29 @@ async function confirm(
     // The confirmation also unlocks the schedules that it does not resume.
     if (schedules.some((schedule) => awaitsRestore(registry, schedule))) throw incompleteRestore();
   }
+  const recovered = account === undefined ? schedules.filter((each) => awaitsConfirmation(registry, each)) : [];
+  const standby = account === undefined && registry.standby?.awaitsConfirmation ? registry.standby : null;
+  if (registry.awaitsAdoption && !dryRun && (recovered.length > 0 || standby !== null))
+    throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
+      hint: 'run `archipelago gc adopt` first',
+    });
   const { buckets } = await resumeObjectDeletion(cluster, files, { account, dryRun });
-  if (restore === null) return { schedules: [], buckets, source: null };
-  const { startedAt, clusterId, scheduleIds, adoptedClusterIds } = restore;
-  const resumed = schedules.filter(({ scheduleId, paused }) => paused && scheduleIds.includes(scheduleId));
+  const resumed = schedules.filter(
+    (each) => recovered.includes(each) || (each.paused && restore?.scheduleIds.includes(each.scheduleId)),
+  );
   if (!dryRun) {
     for (const { scheduleId } of resumed)
       await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() });
-    await cluster.propose({ type: 'confirmSiteRestore', startedAt, adoptBackups });
+    if (standby !== null) await cluster.propose({ type: 'confirmStandby', standbyId: standby.standbyId });
+    if (restore !== null)
+      await cluster.propose({ type: 'confirmSiteRestore', startedAt: restore.startedAt, adoptBackups });
   }
+  const result = { schedules: resumed.map(({ name }) => name), ...(standby && { standby: true }), buckets };
+  if (restore === null) return { ...result, source: null };
+  const { clusterId, adoptedClusterIds } = restore;
   const canAdopt = clusterId !== config.clusterId && schedules.some(({ target }) => target !== null);
   const source = canAdopt ? { clusterId, isAdopted: adoptBackups || adoptedClusterIds.includes(clusterId) } : null;
-  return { schedules: resumed.map(({ name }) => name), buckets, source };
+  return { ...result, source };
 }
 
 async function refuseRunningRestore(cluster: ClusterAccess): Promise<void> {

@@ -17,6 +17,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, refuseDoubtful, type Standby } from '../../registry/index.ts';
 import { targetAt } from '../backups/handlers.ts';
 import { prepareTarget, type ScheduleOptions } from '../schedules/targets.ts';
+import { unconfirmedRecovery } from '../schedules/unconfirmed-recovery.ts';
 import { cleanupHandlers } from './cleanup/handlers.ts';
 import { refusalToFollow } from './encrypted-source.ts';
 import { noticeOtherTargets } from './failback.ts';
@@ -125,7 +126,8 @@ async function stop(cluster: ClusterAccess, removesReplicas: boolean): Promise<O
 
 async function sync(cluster: ClusterAccess, skipsFirstCopies: boolean, signal: AbortSignal): Promise<void> {
   const { registry, clock } = cluster;
-  const { standbyId, promotion } = await requireStandby(cluster);
+  const { standbyId, promotion, awaitsConfirmation } = await requireStandby(cluster);
+  if (awaitsConfirmation) throw unconfirmedRecovery('the standby');
   if (promotion !== null) return;
   const pass = await cluster.propose({ type: 'requestStandbyPass', standbyId });
   const patientMs = clock.nowMs() + MIN_SYNC_MS;

@@ -9,6 +9,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import { currentReplicas, type ReplicaRecord, replicasOf, type Standby } from '../../registry/index.ts';
 import type { AccountOptions } from '../accounts/handlers.ts';
 import type { BackupProcesses } from '../backups/processes.ts';
+import { unconfirmedRecovery } from '../schedules/unconfirmed-recovery.ts';
 import { findSuperseded, strayWarnings, takeBack } from './failback.ts';
 import { omissionWarnings, omittedVolumesOf } from './omissions.ts';
 import { Promoter } from './promoter.ts';
@@ -43,6 +44,7 @@ export async function promote(
   const { registry } = cluster;
   const { dryRun } = request;
   const before = await requireStandby(cluster);
+  if (before.awaitsConfirmation && !dryRun) throw unconfirmedRecovery('the standby');
   if (request.run !== undefined)
     await requireRun(request.run, before, { registry, backupProcesses: options.backupProcesses, signal: job.signal });
   refuseLoss(before, request, currentReplicas(registry.replicas(), before).size);

@@ -43,6 +43,7 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
     pendingRun: pendingRunOf(standby),
     lagSeconds: lagMs === null || promotion !== null ? null : Math.round(lagMs / 1000),
     lagging: promotion === null && (applied === null || lagMs! > applied.allowedLagMs),
+    ...(standby.awaitsConfirmation && { awaitsConfirmation: true }),
     bytesPerSecond: standby.bytesPerSecond ?? null,
     ...(standby.exposesSource && !target.allowPlain && { exposesSource: true }),
     ...(promotion === null && { behind: behindOf(registry, standby, wallMs) }),

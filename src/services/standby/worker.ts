@@ -11,8 +11,9 @@
  * the replicas that are retired, or that the present standby has succeeded, unless they are protected or in use.
  *
  * Invariant: the worker runs at most one follower, and aborts it when the phase changes, so no transfer can delay the
- * record of a promotion. It idles only without a standby, or once the promotion is recorded and needs no further pass.
- * Only the short pass that releases the pins of a stopped standby ends by its timeout instead of an abort.
+ * record of a promotion. It idles only without a standby, while a recovery is unconfirmed, or once the promotion is
+ * recorded and needs no further pass. Only the short pass that releases the pins of a stopped standby ends by its
+ * timeout instead of an abort.
  */
 
 import { onAbort } from '../../api/jobs/job.ts';
@@ -46,7 +47,7 @@ export function nextStep(
   last: LastFollower | null,
 ): 'release-pins' | 'follow' | 'retry' | 'idle' {
   if (last !== null && last.standby.standbyId !== standby?.standbyId) return 'release-pins';
-  if (standby === null) return 'idle';
+  if (standby === null || standby.awaitsConfirmation) return 'idle';
   if (last === null || last.outcome === 'ended' || !isSamePhase(standby, last.standby)) return 'follow';
   return last.outcome === 'failed' ? 'retry' : 'idle';
 }

@@ -94,6 +94,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'certificate-expiring': CERTIFICATE,
   'restore-unconfirmed': { check: 'schedules' },
   'recovery-unfinished': { check: 'gc' },
+  'recovery-unconfirmed': { check: 'schedules' },
   'volumes-doubtful': { check: 'data' },
   'replaced-volume-in-use': { check: 'data' },
   'schedule-superseded': { check: 'schedules', reason: 'Two sites may run the same guests.' },

@@ -245,6 +245,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['warning backup-versions-kept', 'frees no space', schedule({}, { noncurrentVersions: 'kept' })],
   ['warning backup-versions-kept', 'are unreadable', schedule({}, { noncurrentVersions: 'unknown' })],
   ['warning backup-waiting', 'Cause: HTTP 503', worker({ waiting: [{ name: 'nightly', error: 'HTTP 503' }] })],
+  [
+    'warning recovery-unconfirmed',
+    'nightly',
+    schedule({ paused: true, pruningSuspended: true, awaitsConfirmation: true }),
+  ],
   ['note schedule-not-pruning', 'nightly', schedule({ pruningSuspended: true })],
   [
     'warning gc-failing',

@@ -84,11 +84,13 @@ requireTools(['chromium'])('the Schedules and Backups pages', () => {
     await request('createVolume', { body: { name: 'disk', size: 1 << 20, labels } });
     await request('createSchedule', { body: { name: 'nightly', labels, cron: '@monthly', keep: 1, target } });
     await cluster.json('schedule', 'run', 'nightly');
+    await cluster.json('schedule', 'pause', 'nightly');
     await cluster.kill('n1', 'n2', 'n3');
     for (const lost of ['n2', 'n3']) rmSync(join(cluster.directory, lost), { recursive: true });
     await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
     await cluster.up();
     await cluster.json('gc', 'adopt');
+    await cluster.json('schedule', 'resume', 'nightly');
 
     const page = await openDashboard(browser(), cluster, { route: '#/schedules' });
     const click = async (...names: string[]) => {

@@ -222,7 +222,7 @@ it('gc adopt names the schedules that prune nothing', async () => {
   const view = await json('gc adopt');
   expect((await run('gc adopt')).stdout).not.toContain('schedule');
   overrides = { adopt: () => ({ ...view, unprunedSchedules: ['daily', 'hourly'] }) };
-  expect((await run('gc adopt')).stdout).toMatch(/`schedule update NAME --keep N` for each:\n {2}daily\n {2}hourly\n$/);
+  expect((await run('gc adopt')).stdout).toMatch(/`archipelago backup confirm`.*:\n {2}daily\n {2}hourly\n$/);
 });
 
 it('every command of a long list has a group in the help', async () => {

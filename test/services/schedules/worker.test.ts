@@ -144,16 +144,41 @@ it('makes up for missed runs with one', async () => {
 });
 
 it('does not run between a recovery and the adoption', async () => {
-  const { node, passTo, snapshots } = await setUp();
+  const { node, api, passTo, snapshots } = await setUp();
+  await api('pauseSchedule', { name: 's' });
   await node.propose({ type: 'recover', incarnation: 1 });
+  await api('resumeSchedule', { name: 's' });
   expect((await passTo(1)).lastRun?.failures).toMatchObject([{ error: { hint: 'run `archipelago gc adopt`' } }]);
   expect(snapshots()).toEqual([]);
 });
 
-it('takes snapshots after a recovery, but prunes none until its retention is set again', async () => {
+it('waits after a recovery for `backup confirm`, which resumes none that an operator has paused', async () => {
+  const { node, api, passTo, snapshots } = await setUp({ keep: 1 });
+  await api('createSchedule', { body: { ...SCHEDULE, name: 'paused-before', paused: true } });
+  await api('createSchedule', { body: { ...SCHEDULE, name: 'paused-after' } });
+  const confirm = async (dryRun = false) => (await api('confirmSiteRestore', { body: { dryRun } })).schedules;
+  await node.propose({ type: 'recover', incarnation: 1 });
+  await expect(confirm()).rejects.toThrow('is not finished');
+  await node.propose({ type: 'recover', incarnation: 2 });
+  await node.propose({ type: 'endAdoption' });
+  await api('pauseSchedule', { name: 'paused-after' });
+  const refusal = { hint: expect.stringContaining('backup confirm') };
+  await expect(api('resumeSchedule', { name: 's' })).rejects.toMatchObject(refusal);
+  await expect(api('runSchedule', { name: 's' })).rejects.toMatchObject(refusal);
+  await api('confirmSiteRestore', { body: { account: 'anna' } });
+  expect(await confirm(true)).toEqual(['s']);
+  expect(await passTo(2)).toMatchObject({ paused: true, awaitsConfirmation: true, lastRun: null });
+  expect([await confirm(), await confirm()]).toEqual([['s'], []]);
+  expect(await passTo(4)).toMatchObject({ pruningSuspended: false, lastRun: { ok: true, pruned: 1 } });
+  expect(snapshots()).toEqual([nameAt(4)]);
+});
+
+it('prunes nothing after a recovery and its own resumption, until its retention is set again', async () => {
   const { node, api, passTo, snapshots } = await setUp({ volumes: ['a', 'b'], keep: 1 });
+  await api('pauseSchedule', { name: 's' });
   await node.propose({ type: 'recover', incarnation: 1 });
   await node.propose({ type: 'endAdoption' });
+  await api('resumeSchedule', { name: 's' });
   expect(await passTo(1)).toMatchObject({ pruningSuspended: true, lastRun: { ok: true } });
   await api('updateSchedule', { name: 's', body: { cron: SCHEDULE.cron } });
   const failures = [{ error: { hint: expect.stringContaining('schedule update s --keep 1') } }];

@@ -196,3 +196,21 @@ itFollows('promotes the newest data of the other groups during a first copy, and
     await checkDisk(secondary, Number(id) as VolumeId, primary.volumes.get(Number(oldId) as VolumeId)!.image);
   await secondary.expectWithin(30, 'its cleanup', () => secondary.registry.replicas().length === 2);
 });
+
+itFollows('does not access the target between a recovery and its confirmation', async ({ primary, secondary }) => {
+  const request = secondary.anyNode().admin.request;
+  for (const command of [{ type: 'recover', incarnation: 1 }, { type: 'endAdoption' }] as const) {
+    await secondary.succeed(secondary.anyNode().propose(command));
+    await secondary.cluster.time.pass(1000);
+  }
+  const intercept = vi.fn();
+  secondary.intercept = intercept;
+  await run(primary);
+  await secondary.cluster.time.pass(5 * MINUTE_MS);
+  const refusal = 'is not confirmed';
+  await expect(secondary.cluster.time.until(request('syncStandby', {}))).rejects.toThrow(refusal);
+  await expect(secondary.cluster.time.until(request('promoteStandby', { body: {} }))).rejects.toThrow(refusal);
+  expect(intercept).not.toHaveBeenCalled();
+  secondary.intercept = null;
+  expect(await secondary.succeed(request('confirmSiteRestore', { body: {} }))).toMatchObject({ standby: true });
+});

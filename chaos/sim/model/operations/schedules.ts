@@ -42,6 +42,7 @@ async function runSchedule(run: Run): Promise<void> {
   if (model.disks.size > MAX_DISKS) return;
   const name = NAMES[Number(run.random.chance(0.2))]!;
   const schedule = scheduleNamed(run, name) ?? (await createSchedule(run, name));
+  if (schedule.paused) await confirmRecovery(run);
   // Snapshot names have the second of their run.
   await cluster.time.pass(1000);
   const volumes = model.ofKind('volume').filter(({ labels }) => labels['scheduled'] === LABELS.scheduled);
@@ -69,6 +70,14 @@ async function runSchedule(run: Run): Promise<void> {
     }
   }
   if (!isConfirmed) await confirmRetention(run, schedule);
+}
+
+async function confirmRecovery(run: Run): Promise<void> {
+  run.note('recovery confirmed');
+  const waiting = [...run.registry.schedules.values()].filter(({ awaitsConfirmation }) => awaitsConfirmation);
+  const [node] = run.cluster.nodes.values();
+  await run.succeed(node!.admin.request('confirmSiteRestore', { body: {} }));
+  for (const { scheduleId } of waiting) run.model.confirmedSchedules.add(scheduleId);
 }
 
 async function confirmRetention(run: Run, { scheduleId, name, keep }: Schedule): Promise<void> {

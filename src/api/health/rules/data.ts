@@ -14,7 +14,7 @@ import {
 const LOST_WRITES_MS = 24 * 3_600_000;
 
 export function checkData(facts: HealthFacts): RuleResults {
-  return [checkDamage(facts), checkLostWrites(facts), checkUnsynced(facts), ...checkRecovery(facts)];
+  return [checkDamage(facts), checkLostWrites(facts), checkUnsynced(facts), ...checkRecovery(facts), checkConfirmation(facts)];
 }
 
 function checkUnsynced({ unsynced = [] }: HealthFacts): HealthProblem | false {
@@ -107,4 +107,21 @@ function checkRecovery({ summary, volumes, isRestoreUnconfirmed = false }: Healt
       keys: () => volumes?.doubtfulIds.map(String) ?? [],
     },
   ];
+}
+
+function checkConfirmation({ schedules, standby }: HealthFacts): HealthProblem | false {
+  const waiting = schedules === 'failed' ? [] : schedules.filter(({ awaitsConfirmation }) => awaitsConfirmation);
+  const paused = [
+    ...(waiting.length > 0 ? [namesOf('schedule', waiting)] : []),
+    ...(standby?.awaitsConfirmation ? ['the standby'] : []),
+  ];
+  if (paused.length === 0) return false;
+  return {
+    code: 'recovery-unconfirmed',
+    message: `The recovery has paused ${paused.join(', and ')}, because this cluster may be a copy of one in service.`,
+    hint:
+      'If this cluster replaces the original, check the retentions in `archipelago schedule ls`, then run ' +
+      '`archipelago backup confirm`. Never confirm a rehearsal.',
+    affected: affectedOf('schedule', waiting),
+  };
 }

@@ -34,8 +34,8 @@ export function checkWorkers(facts: HealthFacts): RuleResults {
 
 function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
   if (all === 'failed') return [];
-  // A superseded one has its own finding, and must not be resumed.
-  const schedules = all.filter(({ supersededBy }) => supersededBy === undefined);
+  // A superseded or unconfirmed one has its own finding, and must not be resumed.
+  const schedules = all.filter(({ supersededBy, awaitsConfirmation }) => !supersededBy && !awaitsConfirmation);
   const failing = schedules.flatMap(({ id, name, lastRun }) =>
     lastRun?.failures[0] ? { id, name, lastRun, error: lastRun.failures[0].error.message } : [],
   );

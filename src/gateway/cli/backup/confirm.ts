@@ -12,10 +12,12 @@ interface ConfirmOptions {
 
 export const confirmCommand = (): LeafCommand<ConfirmOptions> => ({
   usage: 'confirm',
-  summary: 'Resume the schedules, lifecycle rules and expiry that a restore has paused',
+  summary: 'Resume the schedules and all else that a restore or a recovery has paused',
   details:
-    'Objects whose time has passed are then deleted. The schedules prune the backups of the original cluster only ' +
-    'after --adopt-backups, which can also follow later. Never use that option for a test restore.',
+    "After a recovery, the schedules and the standby then use the original cluster's targets, and prune again. " +
+    'Never confirm the rehearsal of a recovery. After a restore, lifecycle rules and expiry resume too, and objects ' +
+    'whose time has passed are deleted. The restored schedules prune the backups of the original cluster only after ' +
+    '--adopt-backups, which can also follow later. Never use that option for a test restore.',
   options: [
     new Option('--account <account>', 'only the buckets of this account'),
     new Option('--adopt-backups', 'the original cluster is lost for good: apply the retention to its backups too'),
@@ -28,6 +30,7 @@ export const confirmCommand = (): LeafCommand<ConfirmOptions> => ({
     const verb = dryRun ? 'Would resume' : 'Resumed';
     const lines = [
       ...resumed.schedules.map((name) => `${verb} the schedule ${name}.`),
+      ...(resumed.standby ? [`${verb} the standby.`] : []),
       ...resumed.buckets.map((path) => `${verb} lifecycle rules and expiry in ${visible(path)}.`),
     ];
     if (lines.length === 0) lines.push('No schedule or bucket is waiting for a confirmation.');

@@ -19,6 +19,8 @@ const MAX_NAMED_VOLUMES = 5;
 
 const labelsOf = ({ labels }: ScheduleView) => Object.entries(labels).map((label) => formatLabel(...label));
 
+const resumptionOf = (view: ScheduleView) => (view.awaitsConfirmation ? 'backup confirm' : 'schedule resume');
+
 export function scheduleTable(views: readonly ScheduleView[]): string {
   const rows = views.map((view) => [
     view.name,
@@ -34,12 +36,15 @@ export function scheduleTable(views: readonly ScheduleView[]): string {
   ]);
   const header = ['NAME', 'LABELS', 'CRON', 'KEEP', 'TARGET', 'STATE', 'LAST SUCCESS', 'NEXT RUN'];
   const optional = ['NEXT RUN', 'CRON', 'KEEP', 'LABELS', 'TARGET'];
-  return [table(header, rows, ['KEEP'], optional), ...views.flatMap(failureReport)].join('\n\n');
+  const isUnconfirmed = views.some(({ awaitsConfirmation }) => awaitsConfirmation);
+  const notes = isUnconfirmed ? ['The recovery has paused the schedules until `archipelago backup confirm`.'] : [];
+  return [table(header, rows, ['KEEP'], optional), ...notes, ...views.flatMap(failureReport)].join('\n\n');
 }
 
 export function scheduleSheet(view: ScheduleDetails, volumes: readonly string[]): string {
   const { lastRun, runningSince, forecast } = view;
   const more = volumes.length > MAX_NAMED_VOLUMES ? ` and ${volumes.length - MAX_NAMED_VOLUMES} more` : '';
+  const isSuspended = view.pruningSuspended && !view.awaitsConfirmation;
   const suspended = `; nothing is pruned until \`schedule update ${retentionFlags(view)}\``;
   const omitted = lastRun?.busy ? `${lastRun.busy.volumes} omitted, ` : '';
   const outcome =
@@ -52,14 +57,14 @@ export function scheduleSheet(view: ScheduleDetails, volumes: readonly string[])
     'group by': view.groupBy,
     cron: `${view.cron} (${view.timeZone ?? 'UTC'})`,
     runs: describeInterval(forecast),
-    keep: `${describeRetention(view)} of each volume${view.pruningSuspended ? suspended : ''}`,
+    keep: `${describeRetention(view)} of each volume${isSuspended ? suspended : ''}`,
     'span kept': describeSpan(forecast),
     ...backupRows(view),
     created: formatTime(view.createdAt),
     'last run': lastRun === null ? 'never' : `${formatTime(lastRun.finishedAt)}: ${outcome}`,
     'its id': lastRun?.id,
     'last success': formatTime(view.lastSuccessAt ?? 'never'),
-    'next run': view.paused ? 'none until `schedule resume`' : zonedTime(view.nextRunAt, view),
+    'next run': view.paused ? `none until \`${resumptionOf(view)}\`` : zonedTime(view.nextRunAt, view),
     'later runs': nextRunsOf(view).slice(1).join(', '),
   });
 }
@@ -84,9 +89,9 @@ function backupRows(view: ScheduleView) {
 
 /** Returns what follows the first sentence of a command that has set the times or the retention. */
 export function forecastText(view: ScheduleDetails, which: 'first' | 'next'): string {
-  const { forecast, paused, name } = view;
+  const { forecast, paused, name, awaitsConfirmation } = view;
   const start = paused
-    ? `It is paused until \`archipelago schedule resume ${name}\`.`
+    ? `It is paused until \`archipelago ${resumptionOf(view)}${awaitsConfirmation ? '' : ` ${name}`}\`.`
     : `The ${which} run is at ${formatTime(forecast.nextRuns[0] ?? view.nextRunAt)}.`;
   const hasSeconds = view.cron.split(/\s+/).length === 6;
   return `${start}\n\n${sheetOf({

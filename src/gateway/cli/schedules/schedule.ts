@@ -132,8 +132,8 @@ function updateCommand(): LeafCommand<SettingOptions & { allowPlain?: true }> {
     details:
       'Options that you omit stay as they are, and --no-OPTION clears one, as in --no-keep-weekly. --label and --all ' +
       'replace the previous selection. The next run applies the new retention to everything that the schedule has ' +
-      'created, also in a target that has moved. After a recovery, a schedule prunes again only once a --keep ' +
-      'option has been given.',
+      'created, also in a target that has moved. A --keep option also resumes the pruning that a recovery has ' +
+      'suspended.',
     options: [
       ...settingOptions('update'),
       keyFileOption(),

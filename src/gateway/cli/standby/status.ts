@@ -29,6 +29,7 @@ export function summaryOf(view: StandbyView): [string, string][] {
   const { behind, bytesPerSecond } = view;
   const rows = {
     state: promotion ? `promoted at ${formatTime(promotion.promotedAt)}` : state + conditionOf(view),
+    paused: view.awaitsConfirmation && 'since a recovery, until `archipelago backup confirm`',
     target,
     schedule: `${schedule} of ${sourceClusterId ? `cluster ${sourceClusterId}` : 'a cluster that has no run yet'}`,
     'applied run': appliedRun ? `${appliedRun} of ${formatTime(appliedRunAt!)}` : 'none yet',

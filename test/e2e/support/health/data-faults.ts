@@ -135,12 +135,25 @@ export const WORKER_FAULTS: readonly Fault[] = [
   },
   {
     name: 'a recovery with a schedule',
+    findings: { 'recovery-unconfirmed': 'warning' },
+    affects: 'unconfirmed',
+    async cause(cluster) {
+      await createSchedule(cluster, 'unconfirmed');
+      await restart(cluster, 'n1', () => recover(cluster));
+      await cluster.json('gc', 'adopt');
+      return () => cluster.json('backup', 'confirm');
+    },
+  },
+  {
+    name: 'a recovery with a paused schedule',
     findings: { 'schedule-not-pruning': 'note' },
     affects: 'recovered',
     async cause(cluster) {
       const schedule = await createSchedule(cluster, 'recovered');
+      await cluster.json('schedule', 'pause', 'recovered');
       await restart(cluster, 'n1', () => recover(cluster));
       await cluster.json('gc', 'adopt');
+      await cluster.json('schedule', 'resume', 'recovered');
       return () => schedule.update({ keep: 1 });
     },
   },
