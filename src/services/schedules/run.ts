@@ -21,6 +21,7 @@ import {
 } from '../../registry/index.ts';
 import { nextStartOf } from './cron.ts';
 import { pruningAwaitsRestore } from './incomplete-restore.ts';
+import { findSplitGroups } from './selection.ts';
 
 /** Leaves link credit for other requests. */
 const PARALLEL_VOLUMES = 2;
@@ -135,6 +136,12 @@ export class ScheduledRun {
     if (!schedule.pruningSuspended || items.length === 0) return items;
     this.skipPruning();
     return [];
+  }
+
+  /** The volumes of a split group are still captured, but the run fails. */
+  checkGroups(volumes: readonly VolumeRecord[]): void {
+    const split = findSplitGroups(volumes, this.schedule.groupBy);
+    if (split !== null) this.recordFailure(split.volume, split.error);
   }
 
   skipPruning(): void {

@@ -30,32 +30,46 @@ export function volumesOf(registry: Registry, selection: Selection): VolumeRecor
   return candidates.filter((volume) => covers(selection, volume));
 }
 
-/** Groups the volumes of one account that have the same value of a label. A volume without a value is alone. */
+/**
+ * Groups the volumes that have the same value of a label. A volume without a value is alone. Tenants choose the names
+ * of their VMs, so each account has its own group. But a VM's root disk may inherit an account that its empty disks
+ * lack, so the volumes without one join the group of the only account that has their value.
+ */
 export function groupsOf(volumes: readonly VolumeRecord[], groupBy: string | undefined): VolumeRecord[][] {
-  const groups = Map.groupBy(volumes, (volume) => {
-    const value = groupBy && labelOf(volume, groupBy);
-    return value ? `${labelOf(volume, ACCOUNT_LABEL)}\n${value}` : volume.id;
-  });
-  return [...groups.values()];
+  return partsByValue(volumes, groupBy).flat();
 }
 
-/**
- * A VM's root disk inherits the account of its image, but its empty disks have none, and so form another group. Two
- * accounts with the same value are no mistake, because tenants choose the names of their VMs.
- */
-export function splitGroupWarnings(registry: Registry, schedule: Schedule): string[] {
-  const { groupBy } = schedule;
-  if (groupBy === undefined) return [];
-  const grouped = volumesOf(registry, schedule).filter((volume) => labelOf(volume, groupBy));
-  const hasAccount = (volume: VolumeRecord) => labelOf(volume, ACCOUNT_LABEL) !== '';
-  const valuesOfAccounts = new Set(grouped.filter(hasAccount).map((volume) => labelOf(volume, groupBy)));
-  const apart = grouped.filter((volume) => !hasAccount(volume) && valuesOfAccounts.has(labelOf(volume, groupBy)));
-  if (apart.length === 0) return [];
-  return [
-    'these volumes have no account, so they are not captured at the same instant as the others with their label ' +
-      `'${groupBy}': ${quoteNames(apart)}; run \`archipelago volume label NAME ${ACCOUNT_LABEL}=ACCOUNT\``,
-  ];
+/** Returns the error of a run that cannot assign some volumes to their guest's group, or null. */
+export function findSplitGroups(volumes: readonly VolumeRecord[], groupBy: string | undefined) {
+  const apart = partsByValue(volumes, groupBy)
+    .flatMap((parts) => (parts.length > 1 ? parts.flat() : []))
+    .filter((volume) => accountOf(volume) === '');
+  if (apart.length === 0) return null;
+  const message =
+    `volumes without an account are not captured at the same instant as those of accounts with their value of ` +
+    `'${groupBy}': ${quoteNames(apart)}`;
+  const hint = `run \`archipelago volume label NAME ${ACCOUNT_LABEL}=ACCOUNT\`, or give them another value`;
+  return { volume: apart[0]!.name, error: new ArchipelagoError('conflict', message, { hint }) };
 }
+
+export function splitGroupWarnings(registry: Registry, schedule: Schedule): string[] {
+  const split =
+    schedule.groupBy === undefined ? null : findSplitGroups(volumesOf(registry, schedule), schedule.groupBy);
+  return split === null ? [] : [`runs fail, because ${split.error.message}; ${split.error.hint}`];
+}
+
+/** Returns the groups of each value. */
+function partsByValue(volumes: readonly VolumeRecord[], groupBy: string | undefined): VolumeRecord[][][] {
+  const byValue = Map.groupBy(volumes, (volume) => (groupBy && labelOf(volume, groupBy)) || volume.id);
+  return Array.from(byValue.values(), (same) => {
+    const byAccount = Map.groupBy(same, accountOf);
+    // An oversized group would get no snapshot at all.
+    const isOneGuest = byAccount.size === 2 && byAccount.has('') && same.length <= MAX_GROUP_VOLUMES;
+    return isOneGuest ? [same] : [...byAccount.values()];
+  });
+}
+
+const accountOf = (volume: VolumeRecord) => labelOf(volume, ACCOUNT_LABEL);
 
 export function quoteNames(volumes: readonly Pick<VolumeRecord, 'name'>[]): string {
   return abbreviate(volumes.map(({ name }) => `'${name}'`).join(', '), MAX_NAMES_CHARACTERS);

@@ -25,7 +25,9 @@ interface ExpiredGroup {
 }
 
 export async function runSnapshots(run: ScheduledRun): Promise<void> {
-  const groups = groupsOf(volumesOf(run.cluster.registry, run.schedule), run.schedule.groupBy);
+  const volumes = volumesOf(run.cluster.registry, run.schedule);
+  const groups = groupsOf(volumes, run.schedule.groupBy);
+  run.checkGroups(volumes);
   const prunable = new Set<Group>();
   await run.forEachGroup(groups, async (group) => {
     try {

@@ -47,6 +47,9 @@ it('finds a missing backup mount before any run, and a split group', async () =>
   renameSync(target, `${target}.unmounted`);
   mkdirSync(target);
   await cluster.json('volume', 'label', 'root', 'archipelago/account=demo');
+  await cluster.json('account', 'create', 'other');
+  const labels = { tier: 'gold', vm: 'web' };
+  await cluster.admin('n1').request('createVolume', { body: { name: 'web', size: 4096, labels, account: 'other' } });
   expect(await problems(cluster)).toMatchObject([
     { finding: `Node n1 cannot use the backup target ${target}.`, remedy: expect.stringContaining('mount') },
     { finding: 'Schedule root splits a group of volumes.', reason: expect.stringContaining("'data'") },

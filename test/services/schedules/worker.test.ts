@@ -303,20 +303,30 @@ it('repeats a failed run for the volumes that lack their snapshot, without displ
   expect(snapshots()).toEqual([nameAt(1), nameAt(2), nameAt(1, 'b'), nameAt(2, 'b')]);
 });
 
-it('warns only of a disk without an account whose VM has a disk with one', async () => {
-  const { api } = await setUp();
-  const volumes = {
-    root: { vm: 'web', [ACCOUNT_LABEL]: 'anna' },
-    data: { vm: 'web' },
-    'of-another-tenant': { vm: 'web', [ACCOUNT_LABEL]: 'ben' },
-    'of-no-tenant': { vm: 'mail' },
-    'owned-spare': { [ACCOUNT_LABEL]: 'anna' },
+it('captures a disk without an account with the only tenant of its VM, and fails if there are two', async () => {
+  const { api, passTo } = await setUp({ volumes: [], keep: 1 });
+  const create = (name: string, own: Record<string, string>) =>
+    api('createVolume', { body: { name, size: 4096, labels: { ...labels, vm: 'web', ...own } } });
+  const groups = async () => {
+    const taken = await api('listVolumes', { query: { kind: 'snapshot' } });
+    const byGroup = Map.groupBy(taken, ({ id, labels }) => labels?.[GROUP_LABEL] ?? id);
+    return Array.from(byGroup.values(), (group) => group.map(({ name }) => name!.split('@')[0]).join());
   };
-  for (const [name, own] of Object.entries(volumes))
-    await api('createVolume', { body: { name, size: 4096, labels: { ...labels, ...own } } });
-  expect((await api('scheduleInfo', { name: 's' })).warnings).toBeUndefined();
-  const { warnings } = await api('updateSchedule', { name: 's', body: { groupBy: 'vm' } });
-  expect(warnings).toEqual([expect.stringContaining("'vm': 'data'; run")]);
+  await create('anna-root', { [ACCOUNT_LABEL]: 'anna' });
+  await create('data', {});
+  await create('of-no-tenant', { vm: 'mail' });
+  expect((await api('updateSchedule', { name: 's', body: { groupBy: 'vm' } })).warnings).toBeUndefined();
+  expect((await passTo(1)).lastRun?.ok).toBe(true);
+  expect(await groups()).toEqual(['anna-root,data', 'of-no-tenant']);
+
+  await create('ben-root', { [ACCOUNT_LABEL]: 'ben' });
+  expect(await passTo(2)).toMatchObject({
+    warnings: [expect.stringContaining("'vm': 'data'; run")],
+    lastRun: { ok: false, succeeded: 4, failures: [{ volume: 'data' }] },
+  });
+  await api('labelVolume', { name: 'data', body: { [ACCOUNT_LABEL]: 'anna' } });
+  expect((await passTo(3)).lastRun?.ok).toBe(true);
+  expect(await groups()).toEqual(['anna-root,data', 'ben-root', 'of-no-tenant']);
 });
 
 it('names the caller of a manual run in its job, and in no later one', async () => {

@@ -110,6 +110,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     for (const count of ['succeeded', 'failed', 'pruned'] as const) outcome[count] = repeated?.[count] ?? 0;
     this.show();
     await this.survey();
+    run.checkGroups(this.volumes);
     const failures = await driveRun<VolumeRecord>(this).finally(() => {
       this.record(this.groups);
       this.slow.record();

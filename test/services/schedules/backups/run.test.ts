@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { ACCOUNT_LABEL } from '../../../../src/base/index.ts';
 import { NODES, scheduleId, setUp } from './support.ts';
 
 const SUCCESS = { succeeded: 6, failed: 0, failures: [] };
@@ -201,4 +202,14 @@ it('fails for a backup that the target has lost by the end of the run, and repea
   expect(await finish()).toMatchObject({ succeeded: 5, failed: 1, failures: [{ error: { code: 'corrupt' } }] });
   await until(() => schedule().lastSuccessAt !== null);
   expect(backedUp()).toBe('123456');
+});
+
+it('backs up the volumes of a split group, but fails', async () => {
+  const { api, run, schedule, time } = await setUp({ groupBy: 'vm' });
+  for (const [name, account] of Object.entries({ a: 'anna', b: 'ben', c: null }))
+    await api('labelVolume', { name, body: { vm: 'web', [ACCOUNT_LABEL]: account } });
+  const last = await run();
+  expect(last).toMatchObject({ succeeded: 6, failures: [{ volume: 'c', error: { code: 'conflict' } }] });
+  await time.pass(120_000);
+  expect(schedule().last).toBe(last);
 });
