@@ -241,6 +241,14 @@ export const scheduleOperations = {
     query: (z) => z.strictObject({ failed: queryFlag(z, 'only repeat what has failed in the last run') }),
     response: scheduleView,
   },
+  releaseName: {
+    route: 'POST /v1/schedules/:name/release',
+    summary: 'Let a volume outside a schedule keep a name of which the schedule has backups or snapshots',
+    role: 'operator',
+    params: nameOnly,
+    body: (z) => z.strictObject({ volume: volumeName(z) }),
+    response: (z) => z.object({ schedule: z.string(), volume: z.string() }),
+  },
   reportBackupDamage: {
     route: 'POST /v1/schedules/:name/damage',
     summary: "Replace the known damage of a schedule's target, after a manual verification or removal",

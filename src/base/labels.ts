@@ -36,6 +36,8 @@ export const USERS_LOST_LABEL = 'archipelago/users-lost-since';
 
 /** Marks a replaced volume until it is accepted. The value is the handle of the source of its successor. */
 export const REPLACED_LABEL = 'archipelago/replaced-by';
+/** Followed by a schedule's id: the volume may have this name without continuing that schedule's backups of it. */
+export const RELEASED_LABEL = 'archipelago/released.';
 /** With the value `true`, marks the clones of a standby's drill. */
 export const DRILL_LABEL = 'standby-drill';
 /** CreateVolume has created the volume with this id, and has not returned it yet. */
@@ -116,6 +118,7 @@ export const RESERVED_LABELS: Readonly<Record<string, LabelPolicy>> = {
   [BACKUP_DAMAGE_LABEL]:  policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [REPLACED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [UNSYNCED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
+  [RELEASED_LABEL]:       policy('admin',    'keep', 'drop', 'keep',             'keep',             0),
   'archipelago/':         policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [UNFINISHED_LABEL]:     policy('operator', 'keep', 'drop', 'drop',             'keep',             1),
   [CLONE_SOURCE_LABEL]:   binding('id'),

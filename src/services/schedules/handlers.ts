@@ -9,8 +9,9 @@ import { forecastOf } from './forecast.ts';
 import { awaitsRestore, incompleteRestore } from './incomplete-restore.ts';
 import { acceptPromotions, supersededError } from './promotions.ts';
 import { repeatRun } from './repeat.ts';
+import { releaseLabelOf } from './reused-names.ts';
 import { beginRun } from './run.ts';
-import { splitGroupWarnings, volumesOf } from './selection.ts';
+import { covers, splitGroupWarnings, volumesOf } from './selection.ts';
 import { createSchedule, updateSchedule } from './settings.ts';
 import { checkActiveTargets, type ScheduleOptions } from './targets.ts';
 import { awaitsConfirmation, unconfirmedRecovery } from './unconfirmed-recovery.ts';
@@ -64,6 +65,17 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       if (awaitsConfirmation(registry, schedule)) throw unconfirmedRecovery(`the schedule '${name}'`);
       const caller = supports(registry.level, 'runCallers') && { startedBy: principal.name };
       return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule, { type: 'beginRun', ...caller }));
+    },
+    async releaseName({ name, body }, { principal }) {
+      const schedule = await findToChange(cluster, name, principal);
+      const volume = await cluster.find(body.volume);
+      if (volume.kind !== 'volume') throw new ArchipelagoError('invalid-argument', `'${volume.name}' is not a volume`);
+      if (covers(schedule, volume))
+        throw new ArchipelagoError('conflict', `the schedule '${name}' covers the volume '${volume.name}'`, {
+          hint: 'a covered volume needs no release; to take it out of the schedule, remove its label',
+        });
+      await cluster.propose({ type: 'label', id: volume.id, labels: { [releaseLabelOf(schedule)]: volume.name } });
+      return { schedule: name, volume: volume.name };
     },
     async reportBackupDamage({ name, body: damage }) {
       const { scheduleId } = await find(cluster, name);

@@ -21,6 +21,7 @@ import {
 } from '../../registry/index.ts';
 import { nextStartOf } from './cron.ts';
 import { pruningAwaitsRestore } from './incomplete-restore.ts';
+import { lostNamesError } from './reused-names.ts';
 import { findSplitGroups } from './selection.ts';
 
 /** Leaves link credit for other requests. */
@@ -142,6 +143,11 @@ export class ScheduledRun {
   checkGroups(volumes: readonly VolumeRecord[]): void {
     const split = findSplitGroups(volumes, this.schedule.groupBy);
     if (split !== null) this.recordFailure(split.volume, split.error);
+  }
+
+  /** One failure stands for all names, so that it hides no error of a volume. */
+  recordLostNames(names: readonly string[]): void {
+    if (names.length > 0) this.recordFailure(names[0]!, lostNamesError(this.schedule, names));
   }
 
   skipPruning(): void {

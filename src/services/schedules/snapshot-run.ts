@@ -1,5 +1,6 @@
 /** The steps of a snapshot schedule. */
 import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
+import { visitInSlices } from '../../cluster/slices.ts';
 import {
   type Retention,
   refuseDoubtful,
@@ -13,6 +14,7 @@ import { takeGroup } from '../volumes/group-snapshots.ts';
 import { refuseInUse } from '../volumes/in-use.ts';
 import { takeSyncedSnapshot } from '../volumes/synced-snapshots.ts';
 import { applyRetention } from './retention.ts';
+import { copyOfSnapshot, findLostSnapshotNames } from './reused-names.ts';
 import type { ScheduledRun } from './run.ts';
 import { groupsOf, refuseOversized, volumesOf } from './selection.ts';
 
@@ -39,14 +41,25 @@ export async function runSnapshots(run: ScheduledRun): Promise<void> {
       throw error;
     }
   });
+  const lostNames = await readLostNames(run);
+  run.recordLostNames([...lostNames]);
   for (const group of prunable) {
     await run
-      .retry(() => prune(run, group))
+      .retry(() => prune(run, group, lostNames))
       .catch((error: unknown) => {
         run.signal.throwIfAborted();
         run.recordFailure(group[0]!.name, error);
       });
   }
+}
+
+async function readLostNames({ cluster: { registry }, current: schedule }: ScheduledRun): Promise<Set<string>> {
+  if (schedule.all) return new Set();
+  const scheduled: VolumeRecord[] = [];
+  await visitInSlices(registry.sortedRecords(), (record) => {
+    if (record.scheduled !== undefined) scheduled.push(record);
+  });
+  return new Set(findLostSnapshotNames(registry, schedule, snapshotsOfSchedule(scheduled, schedule.scheduleId)));
 }
 
 async function takeOnce(run: ScheduledRun, id: VolumeId): Promise<void> {
@@ -86,9 +99,10 @@ async function takeGroupOnce(run: ScheduledRun, group: Group): Promise<void> {
   }
 }
 
-async function prune(run: ScheduledRun, group: Group): Promise<void> {
+async function prune(run: ScheduledRun, group: Group, lostNames: ReadonlySet<string>): Promise<void> {
   const { cluster } = run;
   for (const { snapshots, retention } of await run.expired((schedule) => expiredGroups(run, group, schedule))) {
+    if (snapshots.some((snapshot) => lostNames.has(copyOfSnapshot(snapshot).volume))) continue;
     try {
       for (const snapshot of snapshots) await refuseInUse(cluster, snapshot, 'remove');
     } catch (error) {

@@ -76,6 +76,7 @@ export function history({ isGrouped = false } = {}) {
       const [startedAt, volumeIds] = [at(last.hour), last.covered.map(String)];
       const facts = {
         ...{ startedAt, wallMs: Date.parse(startedAt), clusterId: 'c', adoptedClusterIds: [], sourceIds: [] },
+        nameHolders: [],
         ...{ volumeIds, coveredIds: volumeIds, schedule: { scheduleId: 'all', createdAt: at(0), ...retention } },
       };
       const schedule = { ...facts.schedule, runningSince: startedAt };

@@ -77,6 +77,7 @@ const EXPECTED = {
     'POST /v1/schedules/:name/run',
     'POST /v1/schedules/:name/pause',
     'POST /v1/schedules/:name/resume',
+    'POST /v1/schedules/:name/release',
     'POST /v1/scrub',
     'DELETE /v1/scrub',
     'DELETE /v1/caches',

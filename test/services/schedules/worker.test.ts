@@ -341,3 +341,32 @@ it('names the caller of a manual run in its job, and in no later one', async () 
     SOCKET_CLIENT.name,
   ]);
 });
+
+it.each(['release', 'label'])('fails for a name that has lost its snapshots, until a %s', async (remedy) => {
+  const { api, passTo, snapshots } = await setUp({ volumes: ['a', 'b'], keep: 1 });
+  await passTo(1);
+  await api('renameVolume', { name: 'a', body: { name: 'old' } });
+  await api('createVolume', { body: { name: 'a', size: 512 } });
+  // This volume leaves the schedule on purpose.
+  await api('labelVolume', { name: 'b', body: { tier: null } });
+  const failures = [{ volume: 'a', error: { hint: expect.stringContaining('schedule release s a') } }];
+  expect((await passTo(3)).lastRun).toMatchObject({ ok: false, succeeded: 1, failures });
+  expect(snapshots()).toEqual([nameAt(1), nameAt(1, 'b'), nameAt(3, 'old')]);
+  await expect(api('releaseName', { name: 's', body: { volume: 'old' } })).rejects.toThrow('covers the volume');
+  await expect(api('releaseName', { name: 's', body: { volume: nameAt(1) } })).rejects.toThrow('is not a volume');
+  if (remedy === 'release') await api('releaseName', { name: 's', body: { volume: 'a' } });
+  else await api('labelVolume', { name: 'a', body: labels });
+  expect((await passTo(4)).lastRun?.ok).toBe(true);
+  expect(snapshots()).not.toContain(nameAt(1));
+});
+
+it('releases only the name that a volume has at that time', async () => {
+  const { api, passTo } = await setUp({ volumes: ['a', 'b'] });
+  await passTo(1);
+  for (const name of ['a', 'b']) await api('removeVolume', { name });
+  await api('createVolume', { body: { name: 'a', size: 512 } });
+  await api('releaseName', { name: 's', body: { volume: 'a' } });
+  expect((await passTo(2)).lastRun?.ok).toBe(true);
+  await api('renameVolume', { name: 'a', body: { name: 'b' } });
+  expect((await passTo(3)).lastRun?.failures).toMatchObject([{ volume: 'b' }]);
+});

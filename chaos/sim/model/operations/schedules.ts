@@ -1,7 +1,7 @@
 /** Snapshot schedules. Runs start on request, so that the model has the content of each snapshot. */
 import { ACCOUNT_LABEL, type VolumeId } from '../../../../src/base/index.ts';
 import { COMMANDS } from '../../../../src/registry/commands.ts';
-import { doubtOf, type Schedule } from '../../../../src/registry/index.ts';
+import { doubtOf, type Schedule, snapshotsOfSchedule, type VolumeRecord } from '../../../../src/registry/index.ts';
 import { nextTurn } from '../../turns.ts';
 import type { Disk } from '../model.ts';
 import { type ModelBug, replace } from '../planting.ts';
@@ -52,6 +52,7 @@ async function runSchedule(run: Run): Promise<void> {
   await run.succeed(awaitRun(run, name));
   const taken = model.scheduledSnapshots.get(schedule.scheduleId)!;
   const isConfirmed = model.confirmedSchedules.has(schedule.scheduleId);
+  const lostNames = findLostNames(run, snapshotsOfSchedule([...before.values()], schedule.scheduleId), volumes);
   for (const volume of volumes) {
     // A run whose snapshot fails for lack of space still prunes.
     const prunes = addSnapshot(run, volume, taken) || cluster.faults.fullFor !== null;
@@ -64,12 +65,23 @@ async function runSchedule(run: Run): Promise<void> {
       return disk?.originId === volume.id && disk.name === givenName && !isDoubtful(id) && !wasTrashed(id);
     });
     for (const [id, givenName] of own.slice(0, -schedule.keep!)) {
-      if (before.get(id)!.protected) continue;
+      if (before.get(id)!.protected || lostNames.has(volumeNameOf(givenName))) continue;
       run.note('snapshot pruned', givenName);
       model.disks.delete(id);
     }
   }
   if (!isConfirmed) await confirmRetention(run, schedule);
+}
+
+const volumeNameOf = (snapshot: string) => snapshot.slice(0, snapshot.lastIndexOf('@'));
+
+/** Returns the names of the volumes outside the schedule whose newest scheduled snapshot is of another volume. */
+function findLostNames({ model }: Run, snapshots: VolumeRecord[], covered: readonly Disk[]): Set<string> {
+  const origins = new Map(
+    snapshots.sort((a, b) => a.id - b.id).map((each) => [volumeNameOf(each.name), each.originId]),
+  );
+  const outside = model.ofKind('volume').filter((volume) => !covered.includes(volume));
+  return new Set(outside.flatMap(({ id, name }) => ((origins.get(name) ?? id) === id ? [] : name)));
 }
 
 async function confirmRecovery(run: Run): Promise<void> {

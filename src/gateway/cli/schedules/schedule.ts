@@ -75,6 +75,7 @@ export function addScheduleCommands(program: Command, session: CliSession): void
       return { json: view, text: [summary, ...failureReport(view)].join('\n\n'), exitStatus: ok ? 0 : 1 };
     },
   });
+  addLeaf(group, session, releaseCommand());
   addLeaf(group, session, {
     usage: 'rm <name...>',
     summary: 'Remove schedules',
@@ -176,6 +177,23 @@ function infoCommand(): LeafCommand<object> {
       );
       const names = volumes.map(({ name }) => quotePadded(name));
       return { json: view, text: [scheduleSheet(view, names), ...failureReport(view)].join('\n\n') };
+    },
+  };
+}
+
+function releaseCommand(): LeafCommand<object> {
+  return {
+    usage: 'release <name> <volume>',
+    summary: "End a schedule's backups of a name that another volume has taken",
+    details:
+      'If a volume outside a schedule takes the name of one that the schedule has backed up, the runs fail, and ' +
+      'prune nothing of that name. Label the volume to continue the backups. If it needs none, release the name: ' +
+      'the retention then applies to its old backups again.',
+    examples: ['schedule release nightly db'],
+    async run({ args, api }) {
+      const json = await api('releaseName', { name: args[0]!, body: { volume: args[1]! } });
+      const text = `Released '${json.volume}' from schedule '${json.schedule}'. Its next run no longer fails for it.`;
+      return { json, text };
     },
   };
 }

@@ -11,8 +11,10 @@ import {
 import { DAY_MS } from '../../../base/index.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';
+import { findReusedNames, type NameHolder } from '../reused-names.ts';
 
-export type ScheduledBackup = LinkedBackup & Pick<BackupView, 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'>;
+export type ScheduledBackup = LinkedBackup &
+  Pick<BackupView, 'volume' | 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'>;
 
 /** The state of the cluster just before a removal. */
 export interface RetentionFacts {
@@ -31,6 +33,7 @@ export interface RetentionFacts {
   readonly replacedIds: readonly string[];
   /** The volumes that the schedule covers. */
   readonly coveredIds: readonly string[];
+  readonly nameHolders: readonly NameHolder[];
   readonly wallMs: number;
 }
 
@@ -49,6 +52,7 @@ const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
 /**
  * Returns the ids of the expired backups. A volume keeps one backup of each run that the retention keeps, and also its
  * newest intact backup, and the newest one whose whole group is intact. Backups of damaged data displace neither.
+ * A reused name keeps all its backups until its holder has a good one.
  */
 export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetState, facts: RetentionFacts): string[] {
   const { schedule, startedAt, wallMs } = facts;
@@ -70,8 +74,8 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
   const isOutdated = (backup: ScheduledBackup) =>
     Math.min(wallMs - dateMsOf(backup, own, wallMs), agesMs.get(backup.id) ?? 0) / DAY_MS >
     (schedule.keepRemovedDays ?? Infinity);
-  return historiesOf(own, backups, facts).flatMap(({ volumeId, history, switchIds }) => {
-    if (!history.some(isNeeded) && history.every(isOutdated)) return history.map(({ id }) => id);
+  const expired = historiesOf(own, backups, facts).flatMap(({ volumeId, history, switchIds }) => {
+    if (!history.some(isNeeded) && history.every(isOutdated)) return history;
     const byRun = Map.groupBy(history, runOf);
     if (!byRun.has(startedAt) && !(isFull && covered.has(volumeId))) return [];
     // Damaged backups may lack different ranges.
@@ -82,8 +86,14 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
     // Without this backup, the earlier ones of its volume could not be told from diverged ones.
     for (const last of history.filter(({ id }) => switchIds.has(id)))
       if (history.some((each) => kept.has(each) && volumeHandleOf(each) === volumeHandleOf(last))) kept.add(last);
-    return history.filter((backup) => !kept.has(backup)).map(({ id }) => id);
+    return history.filter((backup) => !kept.has(backup));
   });
+  const local = own.filter(({ clusterId }) => clusterId === facts.clusterId);
+  const reused = [local, local.filter((backup) => good.has(backup))].flatMap((copies) =>
+    findReusedNames(copies, facts.nameHolders),
+  );
+  const sparedNames = new Set(reused.map(({ name }) => name));
+  return expired.filter(({ volume }) => !sparedNames.has(volume)).map(({ id }) => id);
 }
 
 /** A backup that is dated in the future counts as of the next one that is not. */

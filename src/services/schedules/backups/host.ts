@@ -14,6 +14,7 @@ import type { Handlers } from '../../../rpc/index.ts';
 import { ChangeSignal } from '../../../volume/index.ts';
 import type { BackupProcesses } from '../../backups/processes.ts';
 import { awaitsRestore } from '../incomplete-restore.ts';
+import { holdersAmong } from '../reused-names.ts';
 import { hasSameTarget, scheduleRemoved, targetChanged } from '../run.ts';
 import { volumesOf } from '../selection.ts';
 import type { RetentionFacts } from './expiry.ts';
@@ -200,6 +201,7 @@ class HostedWorker {
       sourceIds,
       replacedIds,
       coveredIds,
+      nameHolders: holdersAmong(volumes, schedule),
       wallMs: clock.wallMs(),
     };
   }

@@ -162,6 +162,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const current = await noticePromotions(run.cluster, run.schedule, survey.promotions);
     const superseded = supersededError(current, 'cancelled');
     if (superseded !== null) throw superseded;
+    run.recordLostNames(survey.lostNames ?? []);
     this.isFollowed = survey.isFollowed;
     const state = survey.noncurrentVersions;
     if (state) run.outcome.noncurrentVersions = { targetId: run.schedule.target!.id, state };

@@ -12,6 +12,7 @@ import { EMPTY_SHARE, verifyBackups } from '../../../backup/verify/verify.ts';
 import type { BackupTasks, Survey, TaskKind } from '../../../cluster/backup-worker-methods.ts';
 import { latestStartOf } from '../../../registry/index.ts';
 import { explainFailure } from '../../backups/target-checks.ts';
+import { findLostNames } from '../reused-names.ts';
 import { headersOfRun, maintain } from './maintenance.ts';
 import type { WorkerContext } from './methods.ts';
 import { isFrequent } from './sweeps.ts';
@@ -59,8 +60,16 @@ async function survey(context: WorkerContext): Promise<Survey> {
     isFollowed: !isFrequent(context.call.schedule) && (await isFollowed(backups, context)),
     noncurrentVersions: (await context.target.noncurrentVersions?.()) ?? null,
     backupIds: backups.map((backup) => backup.id),
+    lostNames: await readLostNames(backups, context),
     finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
   };
+}
+
+async function readLostNames(backups: readonly Header[], context: WorkerContext): Promise<string[]> {
+  const { scheduleId, all } = context.call.schedule;
+  const own = backups.filter(({ schedule }) => schedule?.id === scheduleId);
+  if (all || own.length === 0) return [];
+  return findLostNames(own, (await context.retentionFacts())?.nameHolders ?? []);
 }
 
 async function isFollowed(backups: readonly Header[], context: WorkerContext): Promise<boolean> {

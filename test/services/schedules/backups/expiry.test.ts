@@ -17,7 +17,7 @@ function backupOf(id: string): ScheduledBackup {
     ?.map((each) => ({ ...identityOf(each[0]!), backup: each, snapshotId: each[1]! }));
   const { clusterId, id: volumeId } = identityOf(volume!);
   return {
-    ...{ id, clusterId, volumeId, snapshotId: day!, snapshotAt: dayOf(day!) },
+    ...{ id, clusterId, volumeId, volume: volumeId, snapshotId: day!, snapshotAt: dayOf(day!) },
     schedule: schedule === '-' ? null : { id: schedule, name: 'nightly', run: dayOf(day!) },
     sourceDamage: id.endsWith('?') ? 'damaged' : undefined,
     group: group ? { id: group, members: 2 } : null,
@@ -31,6 +31,7 @@ const FACTS = {
   adoptedClusterIds: ['other'],
   sourceIds: ['v'],
   coveredIds: ['a', 'b'],
+  nameHolders: [],
   schedule: { scheduleId: 's', keep: 2, createdAt: dayOf('5') },
 };
 
@@ -133,4 +134,17 @@ it('prunes nothing of a source cluster that was not declared lost', () => {
   const backups = ['B1', 'B2', 'B3', 'a5<B'].map(backupOf);
   expect(expiredBackups({ backups, damagedIds: new Set(), isFull: true, agesMs: new Map() }, facts)).toEqual([]);
   expect(ownHistory(backups, facts)).toEqual(backups.slice(-1));
+});
+
+it.each([
+  ['none of its backups while its holder has none', 'a1 a2 a3 a4 a5', 'a3'],
+  ['none while its holder has only a damaged one', 'a1 a2 a3 a4 a5 b5!', 'a3'],
+  ['none while its holder has only one of damaged data', 'a1 a2 a3 a4 a5 b5?', 'a3'],
+  ['its backups once its holder has a good one', 'a1 a2 a3 a4 a5 b5', 'a1 a2 a3'],
+])('of a name that another volume has taken, a run prunes %s', (_, text, expected) => {
+  const ids = text.split(' ');
+  const backups = ids.map((id) => ({ ...backupOf(id), volume: /^(a[12]|b)/.test(id) ? 'db' : 'db-old' }));
+  const damagedIds = new Set(ids.filter((id) => id.endsWith('!')));
+  const facts = { ...FACTS, nameHolders: [{ id: 'b', name: 'db', isCovered: true }] };
+  expect(expiredBackups({ backups, damagedIds, isFull: false, agesMs: new Map() }, facts).join(' ')).toBe(expected);
 });
