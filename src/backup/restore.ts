@@ -127,10 +127,10 @@ async function fillAndPublish(members: readonly OpenGroupMember[], options: Rest
   for (const { hidden } of members) await hidden.complete();
   const views = await publish(members, context);
   const results = members.map(
-    async ({ header, lostRanges, omitted, warnings, settings }, place): Promise<RestoredVolume> => {
+    async ({ header, lostRanges, omitted, schedules, warnings, settings }, place): Promise<RestoredVolume> => {
       const view = views[place]!;
       warnings.push(...checkWriters(settings, view), ...(await checkCoverage(view, context)));
-      return Object.assign(view, { backup: header.id, lostRanges, omitted, warnings });
+      return Object.assign(view, { backup: header.id, lostRanges, omitted, ...(schedules && { schedules }), warnings });
     },
   );
   return Promise.all(results);

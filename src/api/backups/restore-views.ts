@@ -31,6 +31,7 @@ export const restoredVolume = (z: Zod) =>
     omitted: z
       .array(z.enum(['account', 'labels', 'limits', 'protection', 'writers', 'grants']))
       .describe('the recorded settings that were not applied, or not all'),
+    schedules: z.array(z.string()).optional().describe('those that it has taken over with its name; absent if none'),
     warnings: z.array(z.string()),
   });
 

@@ -1,4 +1,4 @@
-/** The settings of a volume that is restored by itself. It gets only those that the request asks for. */
+/** The settings of a volume that is restored by itself. It gets the requested ones, and its name's schedules. */
 import type { Publication } from '../../api/backups/restore-sessions.ts';
 import type { RestoredVolume } from '../../api/backups/restore-views.ts';
 import type { VolumeRow, VolumeView } from '../../api/volumes/volumes.ts';
@@ -8,6 +8,7 @@ import type { Header } from '../manifest.ts';
 import { describeGrants, hasGrants, remainingGrants } from './grants.ts';
 import { describeBackup } from './items.ts';
 import { filterLabels, isBinding, restorableLabels } from './labels.ts';
+import { planTakeover, readTakeoverFacts } from './schedule-takeover.ts';
 
 export interface SettingsRequest {
   readonly account?: string | undefined;
@@ -19,7 +20,7 @@ export interface SettingsRequest {
   readonly acceptLoss?: boolean | undefined;
 }
 
-export interface ChosenSettings extends Pick<RestoredVolume, 'omitted' | 'warnings'> {
+export interface ChosenSettings extends Pick<RestoredVolume, 'omitted' | 'schedules' | 'warnings'> {
   readonly settings: Omit<Publication, 'id' | 'hasLoss'>;
 }
 
@@ -42,7 +43,14 @@ export async function chooseSettings(
     const query = { label: `${GANETI_LABEL}=${recorded[GANETI_LABEL]}`, fields: 'id' };
     keepsBindings = (await client.request('listVolumes', { query })).length === 0;
   }
-  const labels = filterLabels(recorded, (key) => (isBinding(key) ? keepsBindings : withSettings));
+  const { labels, scheduleNames } = planTakeover({
+    ...(await readTakeoverFacts(header, name, context)),
+    requested: {
+      ...filterLabels(recorded, (key) => (isBinding(key) ? keepsBindings : withSettings)),
+      ...(account !== undefined && { [ACCOUNT_LABEL]: account }),
+    },
+    mayInherit: (key) => (isBinding(key) ? isReplacement && key !== GANETI_LABEL : labelPolicy(key).restore === 'keep'),
+  });
   const lacking = Object.keys(recorded).filter((key) => !Object.hasOwn(labels, key));
   const oldAccount = old.labels[ACCOUNT_LABEL];
   const labelHint = withSettings ? 'they belong to the original' : '--with-settings';
@@ -64,7 +72,7 @@ export async function chooseSettings(
   if (withAccess) warnings.push(...describeGrants(old.access, access).map((warning) => `'${name}': ${warning}`));
   const settings = {
     name,
-    labels: { ...labels, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) },
+    labels,
     accountId: null,
     limits: withSettings ? old.limits : null,
     protected: withSettings && old.protected,
@@ -76,7 +84,8 @@ export async function chooseSettings(
     predecessors: old.predecessors,
     snapshotAt: header.snapshotAt,
   };
-  return { settings, omitted: omissions.map(([key]) => key) as RestoredVolume['omitted'], warnings };
+  const omitted = omissions.map(([key]) => key) as RestoredVolume['omitted'];
+  return { settings, omitted, ...(scheduleNames.length > 0 && { schedules: scheduleNames }), warnings };
 }
 
 /** Returns a warning if the original was only renamed. It stays writable, because it may be in use on purpose. */

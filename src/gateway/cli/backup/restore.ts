@@ -91,8 +91,10 @@ function restoreGroup(call: Call, group: string): Promise<RestoredVolume[]> {
   return runOnTarget(call, call.options.from, 'restoreGroup', request, `Restoring ${group}`);
 }
 
-function describeRestore({ backup, name, size, lostRanges = [] }: RestoredVolume, requested?: string): string {
-  const restored = `Restored backup ${backup ?? requested} as '${visible(name)}', ${formatSize(size)}.`;
+function describeRestore(volume: RestoredVolume, requested?: string): string {
+  const { backup, name, size, schedules, lostRanges = [] } = volume;
+  const takeover = schedules ? ` It has taken over the schedules of that name: ${schedules.join(', ')}.` : '';
+  const restored = `Restored backup ${backup ?? requested} as '${visible(name)}', ${formatSize(size)}.${takeover}`;
   if (lostRanges.length === 0) return restored;
   const lostBytes = lostRanges.reduce((sum, { length }) => sum + length, 0);
   return [
