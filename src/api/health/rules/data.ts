@@ -14,7 +14,13 @@ import {
 const LOST_WRITES_MS = 24 * 3_600_000;
 
 export function checkData(facts: HealthFacts): RuleResults {
-  return [checkDamage(facts), checkLostWrites(facts), checkUnsynced(facts), ...checkRecovery(facts), checkConfirmation(facts)];
+  return [
+    checkDamage(facts),
+    checkLostWrites(facts),
+    checkUnsynced(facts),
+    ...checkRecovery(facts),
+    checkConfirmation(facts),
+  ];
 }
 
 function checkUnsynced({ unsynced = [] }: HealthFacts): HealthProblem | false {
