@@ -13,7 +13,12 @@ import { daemonTest } from '../support/daemon-test.ts';
 import { startIdleGuest } from '../support/idle-guest.ts';
 import { eventually } from '../support/wait.ts';
 
-const create = (cluster: Cluster) => cluster.createVolume('web', '8M');
+/** Names do not depend on the one-writer rule, and these guests write after a disconnect and beside other clients. */
+const create = async (cluster: Cluster) => {
+  const volume = await cluster.createVolume('web', '8M');
+  await cluster.setWriters('web', 'many');
+  return volume;
+};
 const rename = (cluster: Cluster, name: string, to: string, via = 'n1') =>
   cluster.admin(via).request('renameVolume', { name, body: { name: to } });
 
@@ -130,7 +135,7 @@ requireTools(['qemu-system-x86_64', 'qemu-io'])('the old name of a volume', () =
 
   daemonTest('is reserved for a guest that has attached before a rolling upgrade', async () => {
     const cluster = await startCluster({ launcher: await previousLauncher() });
-    await create(cluster);
+    await cluster.createVolume('web', '8M');
     const guest = await startIdleGuest(cluster, 'web');
     cluster.launcher = LAUNCHER;
     for (const node of cluster.names) {
