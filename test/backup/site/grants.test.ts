@@ -40,7 +40,7 @@ async function revokedIn(record: string) {
   const [live, trash] = lists[record] ?? [[], []];
   const describeVolumes = ({ query }: { query: { after?: string; trashedAfter?: string } }) =>
     query.trashedAfter === '0' ? trash : query.after || query.trashedAfter ? [] : live;
-  return { site, id, context: contextOf(site, { describeVolumes, restoreTokens: () => [] }) };
+  return { site, id, context: contextOf(site, { describeVolumes, restoreTokens: () => [], listSchedules: () => [] }) };
 }
 
 it.each(['a later catalog', 'a later backup', 'the trash'])(

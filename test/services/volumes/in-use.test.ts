@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { expect, onTestFinished, test } from 'vitest';
 import { silentLog, type VolumeId } from '../../../src/base/index.ts';
+import { mayBeQemu } from '../../../src/daemon/peer-pids.ts';
 import { Registry } from '../../../src/registry/index.ts';
 import { ClientNotes } from '../../../src/services/volumes/client-notes.ts';
 import { id, MIB } from '../../registry/harness.ts';
@@ -30,7 +31,8 @@ async function withIdleGuest() {
   const slow = await newSlowCluster();
   const guest = spawn('sleep', ['600'], { argv0: 'qemu-system-x86_64' });
   onTestFinished(() => void guest.kill());
-  await once(guest, 'spawn');
+  // The kernel shows the new command line a moment after the spawn event.
+  await expect.poll(() => mayBeQemu(guest.pid!), { timeout: 60_000 }).toBe(true);
   const peer = { isLocal: true, pid: guest.pid!, address: 'n3/1' };
   const connection = { peer, certificate: null, exportName: 'id:1', isReadOnly: false, isResumed: false };
   const { clients } = slow.cluster.nodes.get('n3')!.data.services;
