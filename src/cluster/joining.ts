@@ -96,6 +96,8 @@ const joinedSchema = z.object({
   /** The `raft` and `lease` tables of node.toml, which must be the same on all nodes. */
   raft: z.record(z.string(), z.number()),
   lease: z.record(z.string(), z.number()),
+  /** The cluster seals the files of its nodes, so the new one must do so before it receives the registry. */
+  sealed: z.literal(true).exactOptional(),
 });
 
 export type Standing = z.output<typeof standingSchema>;

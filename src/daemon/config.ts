@@ -376,6 +376,9 @@ export const nodeFileSchema = z.strictObject({
         'to those in the registry',
     ),
   join: membersSchema
+    .extend({
+      sealed: z.literal(true).optional().describe('Seal the Raft state from the first start on; set by `cluster join`'),
+    })
     .optional()
     .describe('Replaces `bootstrap` on a node that joined later: the members through which it finds the cluster'),
 });

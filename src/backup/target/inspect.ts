@@ -139,7 +139,9 @@ export function missingKey({ name }: Transport): KeyError {
 
 function wrongKey({ name }: Transport): KeyError {
   return new KeyError('forbidden', `wrong key for the encrypted target ${name}`, {
-    hint: 'use the key file with which the target was created, or that of its last `backup change-key`',
+    hint:
+      'use the key file with which the target was created, or that of its last `backup change-key`; ' +
+      'only that command accepts a sealed file from the backup-keys of a node',
   });
 }
 

@@ -1,9 +1,10 @@
 /** Creates and redeems invitations. The registry stores only a hash of the secret, which is in the token. */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { InvitationView, OpenInvitation } from '../../api/admin.ts';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, supports } from '../../base/index.ts';
 import { bootId } from '../../daemon/boot-id.ts';
 import type { FirstMember, NodeConfig } from '../../daemon/config.ts';
+import { keyFileOf } from '../../daemon/store-key.ts';
 import type { NonMemberService } from '../../net/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry, SMALL_CLUSTER_NODES } from '../../registry/index.ts';
@@ -166,7 +167,9 @@ export class Invitations implements NonMemberService {
     } as const;
     await propose<'redeem', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
     const { config } = this.options;
-    return { members: this.listFirstMembers(name), raft: { ...config.raft }, lease: { ...config.lease } };
+    const isSealed = keyFileOf(config.store) !== undefined && supports(registry.level, 'sealedFiles');
+    const tables = { raft: { ...config.raft }, lease: { ...config.lease } };
+    return { members: this.listFirstMembers(name), ...tables, ...(isSealed && { sealed: true }) };
   }
 
   private isOpen(id: string, secretHash: string): boolean {

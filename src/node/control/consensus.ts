@@ -44,6 +44,8 @@ export async function openRaft(node: Components): Promise<void> {
   };
   const unlock = keyFileOf(config.store) === undefined ? undefined : () => node.keys.waitForNodeKey().then(cipherOf);
   node.raftStorage = await LevelStorage.open({ ...place, log, unlock });
+  // A new member would learn the level only from the registry, which has the secrets.
+  if (config.join?.sealed && unlock) await node.raftStorage.seal(await unlock());
   node.raft = await RaftNode.open({
     ...place,
     openStorage: async () => node.raftStorage,

@@ -139,9 +139,9 @@ async function planNode(options: JoinOptions, token: JoinToken, directory: strin
     store: inside ? { ...store, directory: relative(paths.directory, store.directory) } : store,
     ...objectsTable(options.objects),
   };
-  const toml = ({ raft, lease, members }: JoinResponse) =>
+  const toml = ({ raft, lease, ...joined }: JoinResponse) =>
     '# Written by `archipelago cluster join`; all keys are explained in docs/reference/configuration.md.\n\n' +
-    `${stringify({ ...own, raft, lease, join: { members } })}`;
+    `${stringify({ ...own, raft, lease, join: joined })}`;
   const config = parseConfig(
     toml({ members: [{ name, peerId: 'unknown', control, data }], raft: {}, lease: {} }),
     paths.config,

@@ -146,8 +146,8 @@ export class HostEnrollment {
   /** Each attempt has a new name and key, because the cluster may refuse either for good. */
   private async redeem(token: JoinToken): Promise<MemberIdentity> {
     const { key, self } = await this.newIdentity();
-    const { members } = await requestJoin(token, key, self, this.environment);
-    return { name: self.name, clusterId: token.cluster, join: { members } };
+    const { members, sealed } = await requestJoin(token, key, self, this.environment);
+    return { name: self.name, clusterId: token.cluster, join: { members, ...(sealed && { sealed }) } };
   }
 
   private async newIdentity() {

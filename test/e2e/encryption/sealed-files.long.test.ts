@@ -1,5 +1,7 @@
 /** The sealed files of an encrypted cluster across an upgrade, a rollback, a new key, and the loss of nodes. */
+import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { globSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -78,6 +80,25 @@ requireTools(['git', 'qemu-io', 'jq', 'python3-cryptography'])('the files of an 
     await node.start();
     await qemuIo(node.uri('db'), 'read -P 7 0 1M');
   }, 600_000);
+
+  it('are sealed on a new member before it receives the registry', async () => {
+    const cluster = await startCluster({ nodes: 1, store: 'file', isEncrypted: true });
+    const { token } = await cluster.json<{ token: string }>('cluster', 'invite');
+    const joining = ['cluster', 'join', token, '--name', 'n2', '--key-file', cluster.keyFile];
+    const { directory, config } = await cluster.json<{ directory: string; config: string }>(...joining);
+    await cluster.down();
+    const alone = spawn(process.execPath, [LAUNCHER, 'node', 'start', '--config', config], { stdio: 'ignore' });
+    const closed = once(alone, 'close');
+    const hasMarker = (file: string) => readFileSync(file).includes('!sealed');
+    try {
+      await expect.poll(() => globSync(`${directory}/raft/log/*.log`).some(hasMarker), { timeout: 60_000 }).toBe(true);
+    } finally {
+      alone.kill();
+      await closed;
+    }
+    await cluster.up();
+    await cluster.jsonVia('n2', 'volume', 'create', 'db', '--size', '4M');
+  }, 300_000);
 
   it('keep reaching the plain standby of the previous version, whose backups restore as before', async () => {
     const launcher = await previousLauncher();
