@@ -69,13 +69,13 @@ export async function updateSchedule(
   const { scheduleId } = current;
   checkRequest(cluster, body);
   refusePaddedLabels(body.labels ?? {}, current.labels);
-  const { target: location, key, allowPlain, ...settings } = body;
+  const { target: location, key, allowPlain: isPlainRequested, ...settings } = body;
   const { set, clear } = splitSettings(settings);
   const change = (set: ScheduleSettings) => cluster.propose({ type: 'changeSchedule', scheduleId, set, clear });
   const previous = current.target;
   if (location === undefined) {
     if (key === undefined) {
-      const target = withConsent(cluster, options, previous, allowPlain);
+      const target = withConsent(cluster, options, previous, isPlainRequested);
       return { schedule: await change(target === previous ? set : { ...set, target }), uncheckedNodes: [] };
     }
     if (previous === null) throw keyWithoutTarget();
@@ -85,10 +85,12 @@ export async function updateSchedule(
   const reference = referenceOf(location, key);
   // An invalid request must not initialize a target.
   const next = withSettings(current, { ...set, target: reference && { ...reference, id: '' } }, clear);
+  const isSame = previous !== null && reference !== null && isSameLocation(previous.location, reference.location);
+  const allowPlain = isPlainRequested || (isSame && previous.allowPlain);
   const request = reference && {
     target: { ...reference, key, encrypted: allowPlain ? false : previous?.encrypted },
     ...(!allowPlain && { volumes: volumeIdsOf(cluster, next) }),
-    mustExist: previous !== null && isSameLocation(previous.location, reference.location),
+    mustExist: isSame,
   };
   const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;
   const schedule = await change({ ...set, target: withConsent(cluster, options, target, allowPlain) });

@@ -150,6 +150,7 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     for (const command of [schedule, ['backup', 'create', 'first', '--to', plain]])
       expect(await cluster.cli(command)).toMatchObject(refusal('the store is encrypted, but the target'));
     await cluster.json(...schedule, '--allow-plain');
+    await cluster.json('schedule', 'update', 'nightly', '--to', plain);
     chmodSync(cluster.keyFile, 0o644);
     rmSync(globSync(`${cluster.directory}/store/spare-keys/*`)[0]!);
     expect(await doctor(cluster)).toEqual(

@@ -27,7 +27,7 @@ daemonTest("a rehearsal leaves the original's target unchanged", async () => {
   await cluster.json('cluster', 'restore', '--config', node.config);
   await node.start();
   await node.json('gc', 'adopt');
-  expect(JSON.stringify((await node.cli('health')).value)).toMatch(/recovery-unconfirmed.*backup confirm/);
+  expect((await node.cli('health')).stdout).toMatch(/recovery-unconfirmed.*backup confirm/s);
   expect((await node.cli('schedule', 'run', 'often')).error?.hint).toContain('backup confirm');
   // Two runs become due.
   await setTimeout(5000);
