@@ -35,6 +35,6 @@ daemonTest("a rehearsal leaves the original's target unchanged", async () => {
   expect(files()).toEqual(before);
 
   const since = new Date().toISOString();
-  await cluster.start('n1');
+  await cluster.up();
   await expect.poll(async () => ((await lastSuccess()) ?? '') > since, { timeout: 60_000 }).toBe(true);
 });
