@@ -154,6 +154,7 @@ export const clusterOperations = {
         name: z.string(),
         clusterId: z.string(),
         storeEncrypted: z.literal(true).exactOptional().describe('absent for a plain store'),
+        firstUnconfirmedId: z.int().optional().describe('from a recovery until `backup confirm`: its first volume id'),
       }),
   },
   listHosts: {

@@ -4,6 +4,9 @@ import type { ScheduleView } from '../api/admin.ts';
 import { ArchipelagoError } from '../base/index.ts';
 import type { ClusterContext } from './context.ts';
 import { baseLabelOf, partLabelOf } from './create/bases.ts';
+import { listHeaders } from './history/list.ts';
+import { refuseOriginalTarget } from './history/rollback.ts';
+import { lastIdOf } from './history/timeline.ts';
 import { isSameLocation } from './target/location.ts';
 import type { Target } from './target/target.ts';
 
@@ -15,7 +18,8 @@ const FIELDS = 'id,name,origin,originId,labels';
 /**
  * Initializes the target for backups of these volumes, and returns its id. Writes nothing if the location is empty
  * although one of them was backed up there, or if it is plain although the cluster has any record of its encryption.
- * Without `allowPlain`, an encrypted cluster refuses every plain target.
+ * Without `allowPlain`, an encrypted cluster refuses every plain target. An unconfirmed recovery refuses the
+ * targets of its original.
  */
 export async function prepareForBackup(
   context: ClusterContext,
@@ -25,6 +29,7 @@ export async function prepareForBackup(
   const { identity } = context.target;
   if (identity.id === null) await identity.open();
   if (identity.isEmpty) await refuseEmptied(context, volumes);
+  else await refuseUnconfirmed(context);
   if (!identity.isEncrypted) await refusePlain(context);
   if (!identity.isEncrypted && !allowPlain) await refuseEncryptedStore(context);
   if (identity.isEmpty) await warnOfEmptied(context);
@@ -41,6 +46,14 @@ export async function schedulesAt(
   const names = isAbsolute(target.name) ? [target.name, await target.canonicalName()] : [target.name];
   const schedules = await client.request('listSchedules', {}, { signal, ...(timeoutMs && { timeoutMs }) });
   return schedules.filter(({ target: location }) => location && names.some((name) => isSameLocation(location, name)));
+}
+
+async function refuseUnconfirmed(context: ClusterContext): Promise<void> {
+  const { client, target, signal } = context;
+  const { clusterId, firstUnconfirmedId } = await client.request('identity', {}, { signal });
+  if (firstUnconfirmedId === undefined) return;
+  const own = (await listHeaders(context)).headers.filter((header) => header.clusterId === clusterId);
+  refuseOriginalTarget(target.name, lastIdOf(own), firstUnconfirmedId);
 }
 
 async function refuseEmptied(context: ClusterContext, volumes: VolumeSelection): Promise<void> {

@@ -18,7 +18,7 @@ export const FEATURES = {
   firstUsers: 8,
   /** The job of a schedule's manual run names its caller. */
   runCallers: 8,
-  /** A recovery marks the schedules and the standby that it stops, and `backup confirm` resumes only those. */
+  /** A recovery marks the cluster, and the schedules and the standby that it stops, until `backup confirm`. */
   recoveryConfirmation: 8,
   /** A volume has one writer, unless `volume writers` allows many. */
   oneWriter: 8,

@@ -25,6 +25,8 @@ export interface Survey {
   /** Set for a versioned bucket that may keep removed files for ever. */
   readonly noncurrentVersions?: 'kept' | 'unknown' | null;
   readonly backupIds: readonly string[];
+  /** The highest id that the cluster's manifests have used, or 0. Workers of version 0.7.0 omit it. */
+  readonly lastId?: number;
   /** The backed-up names that a volume outside the schedule has taken. Workers of version 0.7.0 omit it. */
   readonly lostNames?: readonly string[];
   /** The volume ids of each single backup and each complete group that the run already has. */

@@ -485,6 +485,8 @@ export const gcRecord = z.strictObject({
   hasLeftovers: z.literal(true).optional(),
   /** The last failure of a scoped cycle. It stays until a later cycle of either kind succeeds. */
   scopedFailure: z.strictObject({ node, finishedAt: time, removals: counter, error: errorBody }).optional(),
+  /** Level 8: true from a recovery on, and false once an operator has confirmed that this cluster is no copy. */
+  awaitsConfirmation: z.boolean().optional(),
 });
 
 export type GcRecord = Frozen<z.output<typeof gcRecord>>;

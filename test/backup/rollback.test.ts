@@ -40,3 +40,18 @@ it.each([INCARNATION_RANGE - 1, INCARNATION_RANGE + 7])('refuses to pass id %d, 
   await skipKnownIds(cluster, 7);
   expect(registry.nextVolumeId).toBe(200_000);
 });
+
+it('backs up an unconfirmed recovery only to a target that the original has not used', async () => {
+  const { backUp, routes } = await startNode();
+  const unconfirmed = (clusterId: string, firstUnconfirmedId: number) => {
+    routes.identity = () => ({ clusterId, firstUnconfirmedId });
+  };
+  unconfirmed('c', INCARNATION_RANGE);
+  await backUp(imageOf(1));
+  await expect(backUp(imageOf(2))).rejects.toMatchObject({ hint: expect.stringContaining('backup confirm') });
+  unconfirmed('other', INCARNATION_RANGE);
+  await backUp(imageOf(2));
+  // The target now has a backup of this incarnation.
+  unconfirmed('c', 100);
+  await backUp(imageOf(3));
+});

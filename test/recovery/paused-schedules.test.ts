@@ -4,11 +4,15 @@ import { Cluster } from '../../chaos/sim/model/cluster/cluster.ts';
 import { recoverNode } from '../../chaos/sim/model/cluster/recovery.ts';
 import type { AdminRequest } from '../../src/api/client/client.ts';
 import { FEATURES } from '../../src/base/index.ts';
+import { INCARNATION_RANGE } from '../../src/registry/index.ts';
+
+const LEVEL = FEATURES.recoveryConfirmation;
 
 it.each([
-  [FEATURES.recoveryConfirmation - 1, true],
-  [FEATURES.recoveryConfirmation, false],
-])('a schedule waits for `backup confirm` at level %i', async (level, pruningSuspended) => {
+  [LEVEL - 1, LEVEL - 1, true],
+  [LEVEL - 1, LEVEL, true],
+  [LEVEL, LEVEL, false],
+])('a recovery at level %i waits for `backup confirm` at level %i', async (level, laterLevel, pruningSuspended) => {
   const cluster = new Cluster({ collectsByItself: false });
   const { time } = cluster;
   onTestFinished(() => cluster.kill('n1'));
@@ -24,8 +28,13 @@ it.each([
   await api('adopt', { body: {} });
   await time.pass(120_000);
   expect(cluster.log.registry.level).toBe(level);
+  if (laterLevel > level) await time.until(node().propose({ type: 'raiseLevel', level: laterLevel }));
   expect(await api('listSchedules')).toMatchObject([{ awaitsConfirmation: true, lastRun: null }]);
-  expect(await api('confirmSiteRestore', { body: {} })).toMatchObject({ schedules: ['s'] });
+  // As a restore does.
+  await time.until(node().propose({ type: 'skipVolumeIds', lastForeignId: 7 }));
+  expect((await api('identity')).firstUnconfirmedId).toBe(INCARNATION_RANGE);
+  expect(await api('confirmSiteRestore', { body: {} })).toMatchObject({ schedules: ['s'], recovery: true });
+  expect((await api('identity')).firstUnconfirmedId).toBeUndefined();
   await time.pass(70_000);
   expect(await api('listSchedules')).toMatchObject([{ pruningSuspended, lastRun: { ok: true } }]);
 });

@@ -267,6 +267,7 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('recover'), incarnation: counter }),
   shape({ type: fc.constant('adopt'), volume: anyRecord }),
   shape({ type: fc.constant('endAdoption') }),
+  shape({ type: fc.constant('confirmRecovery') }),
   shape({
     type: fc.constant('addUser'),
     user: shape({
@@ -425,6 +426,7 @@ const TYPES: [Command['type'], number][] = [
   ['recover', 1],
   ['adopt', 4],
   ['endAdoption', 1],
+  ['confirmRecovery', 1],
   ['addUser', 4],
   ['changeKey', 4],
   ['removeUser', 2],
@@ -708,6 +710,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
         },
       };
     case 'endAdoption':
+    case 'confirmRecovery':
       return { type };
     case 'addUser': {
       const user = {

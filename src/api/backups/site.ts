@@ -154,12 +154,14 @@ export const siteBackupOperations = {
           dryRun: flag(z, 'only list what is paused'),
           adoptBackups: flag(z, 'the backed-up cluster is lost for good, so the schedules may prune its backups'),
           acceptLoss: flag(z, 'resume the schedules although the restore is incomplete'),
+          replacesOriginal: flag(z, 'confirm a recovery although a restore awaits its confirmation too'),
         })
         .prefault({}),
     response: (z) =>
       z.object({
         schedules: z.array(z.string()),
         standby: z.boolean().optional().describe('only if a recovery had paused the standby'),
+        recovery: z.boolean().optional().describe('only if the request confirms a recovery'),
         buckets: z.array(z.string()).describe('as /ACCOUNT/BUCKET'),
         source: z
           .object({ clusterId: z.string(), isAdopted: z.boolean().describe('the schedules prune its backups') })

@@ -22,6 +22,8 @@ export interface HealthFacts {
   readonly clocks?: readonly ClockReading[];
   readonly isIndexDoubtful?: boolean;
   readonly isRestoreUnconfirmed?: boolean;
+  /** Only the schedules show that for a recovery below level 8. */
+  readonly isRecoveryUnconfirmed?: boolean;
   readonly standby?: StandbySummary;
   /** The superseded schedules whose successor the standby follows, and whose volumes have no clients. */
   readonly dormantScheduleIds?: readonly string[];

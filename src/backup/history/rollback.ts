@@ -5,7 +5,7 @@
 import type { Output } from '../../api/admin.ts';
 import type { AdminStream } from '../../api/client/client.ts';
 import type { Input } from '../../api/handlers.ts';
-import { forEachBounded } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded } from '../../base/index.ts';
 import { type ClusterContext, PARALLEL_LOOKUPS } from '../context.ts';
 import { type Header, readHeader } from '../manifest.ts';
 import { listManifestFiles } from '../manifest-files.ts';
@@ -20,6 +20,20 @@ const RECENT_MANIFESTS = 16;
 export function findReusedId(headers: readonly Header[], clusterId: string, nextId = Infinity): number | undefined {
   const lastId = lastIdOf(headers.filter((header) => header.clusterId === clusterId));
   return lastId >= nextId ? lastId : undefined;
+}
+
+/**
+ * Throws for a target that only the original of an unconfirmed recovery has used. `lastId` is that of the cluster's
+ * manifests there, or 0. A backup that is older than any new volume records the id just below `firstUnconfirmedId`.
+ */
+export function refuseOriginalTarget(location: string, lastId: number, firstUnconfirmedId: number | undefined): void {
+  if (firstUnconfirmedId === undefined || lastId === 0 || lastId >= firstUnconfirmedId - 1) return;
+  const message = `the target ${location} has backups from before the recovery of this cluster, which is not confirmed`;
+  throw new ArchipelagoError('conflict', message, {
+    hint:
+      'if this cluster replaces the original and is no rehearsal, run `archipelago backup confirm` after ' +
+      '`gc adopt`; otherwise use a new target',
+  });
 }
 
 /** Opens the session of a backup. A run's session needs no check, because its first catalog has had one. */

@@ -222,6 +222,8 @@ export const FATES = {
     // GC would delete the data of the volumes that the registry lacks. A full scan follows the adoption.
     suspended: ['reset', 'reset', 'omit'],
     wanted: ['keep', 'reset', 'omit'],
+    // A recovery sets it: the cluster may be a copy of one that is in service.
+    awaitsConfirmation: 'same',
     running: ['drop', 'ignore', 'omit', {
       ...same('cycle', 'node', 'livenessEpoch', 'startedAt'),
       position: same('kind', 'cursor'),

@@ -3,7 +3,7 @@
  * volumes that this registry lacks, and later epochs of those that it has. Each incarnation of a cluster therefore
  * allocates from its own range of numbers.
  */
-import { type Epoch, PAST_FEATURES, supports } from '../../base/index.ts';
+import { type Epoch, FEATURES, PAST_FEATURES, supports } from '../../base/index.ts';
 import { command } from '../command.ts';
 import { dropRemovalsBefore } from '../gc/removals.ts';
 import { INCARNATION_RANGE, incarnationOf } from '../incarnations.ts';
@@ -69,10 +69,19 @@ export const recoveryCommands = {
     },
     PAST_FEATURES.recovery,
   ),
+
+  /** Records that this cluster replaces the original. */
+  confirmRecovery: command(
+    {},
+    gcRecord,
+    (state) => state.putGc({ ...state.gc(), awaitsConfirmation: false }),
+    FEATURES.recoveryConfirmation,
+  ),
 };
 
 /** The recovered cluster may be a copy, as in a rehearsal, and its targets those of a cluster that is in service. */
 function awaitConfirmation(state: State): void {
+  state.putGc({ ...state.gc(), awaitsConfirmation: true });
   for (const schedule of [...state.schedules.values()])
     if (!schedule.paused) state.putSchedule({ ...schedule, paused: true, awaitsConfirmation: true });
   if (state.standby !== null) state.putStandby({ ...state.standby, awaitsConfirmation: true });

@@ -118,6 +118,7 @@ const NODE_EVENTS = {
     message: 'The cluster was recovered, and garbage collection is suspended until `archipelago gc adopt`',
     details: { incarnation },
   }),
+  confirmRecovery: null,
 } satisfies Partial<Describers>;
 
 function freedText(bytes: number, objects: number): string {

@@ -15,13 +15,14 @@ import { findUnsyncedVolumes } from '../volumes/unsynced.ts';
 export type RegistryFacts = Omit<HealthFacts, 'cluster' | 'isLagging' | 'clocks' | 'leader'>;
 
 export function registryFacts(registry: Registry, clusterId: string, nowMs: number): RegistryFacts {
-  const { last, wanted, cycle } = registry.collection();
+  const { last, wanted, cycle, awaitsConfirmation = false } = registry.collection();
   const index = registry.table();
   return {
     nowMs,
     ...volumeFacts(registry),
     isIndexDoubtful: index !== null && doubtOf(index) !== null,
     isRestoreUnconfirmed: registry.siteRestore?.isConfirmed === false,
+    isRecoveryUnconfirmed: awaitsConfirmation,
     standby: standbySummary(registry, nowMs),
     dormantScheduleIds: findDormant(registry, clusterId).map(({ scheduleId }) => scheduleId),
     standbyConflicts: findNameConflicts(registry, clusterId),

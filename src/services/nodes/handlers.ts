@@ -9,6 +9,7 @@ import type { MemberOperations } from '../../cluster/membership/member-operation
 import type { NodeKeys } from '../../daemon/node-keys.ts';
 import { keyFileOf } from '../../daemon/store-key.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
+import { firstUnconfirmedId } from '../schedules/unconfirmed-recovery.ts';
 import { summarize } from '../volumes/summary.ts';
 import type { ClusterStatusOptions } from './cluster-status.ts';
 import type { Diagnostics } from './diagnostics.ts';
@@ -33,6 +34,7 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       name: cluster.node,
       clusterId: config.clusterId,
       ...(isEncrypted() && { storeEncrypted: true }),
+      firstUnconfirmedId: firstUnconfirmedId(registry),
     }),
     diagnostics: () => diagnostics.view(),
     async backup() {

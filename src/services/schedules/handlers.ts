@@ -14,7 +14,7 @@ import { beginRun } from './run.ts';
 import { covers, splitGroupWarnings, volumesOf } from './selection.ts';
 import { createSchedule, updateSchedule } from './settings.ts';
 import { checkActiveTargets, type ScheduleOptions } from './targets.ts';
-import { awaitsConfirmation, unconfirmedRecovery } from './unconfirmed-recovery.ts';
+import { awaitsConfirmation, mustStayPaused, unconfirmedRecovery } from './unconfirmed-recovery.ts';
 import { scheduleView, scheduleViews } from './views.ts';
 
 export type { ScheduleOptions };
@@ -54,7 +54,7 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       if (schedule.paused && awaitsRestore(registry, schedule)) throw incompleteRestore();
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null && !query.force) throw superseded;
-      if (schedule.awaitsConfirmation && superseded === null) throw unconfirmedRecovery(`the schedule '${name}'`);
+      if (mustStayPaused(registry, schedule)) throw unconfirmedRecovery(`the schedule '${name}'`);
       await acceptPromotions(cluster, schedule);
       return details(await cluster.propose({ type: 'resumeSchedule', scheduleId, resumedAt: cluster.now() }));
     },
@@ -62,7 +62,8 @@ export function scheduleHandlers(cluster: ClusterAccess, options: ScheduleOption
       const schedule = await findToChange(cluster, name, principal);
       const superseded = supersededError(schedule, 'conflict');
       if (superseded !== null) throw superseded;
-      if (awaitsConfirmation(registry, schedule)) throw unconfirmedRecovery(`the schedule '${name}'`);
+      if (awaitsConfirmation(registry, schedule) || mustStayPaused(registry, schedule))
+        throw unconfirmedRecovery(`the schedule '${name}'`);
       const caller = supports(registry.level, 'runCallers') && { startedBy: principal.name };
       return view(await (query.failed ? repeatRun : beginRun)(cluster, schedule, { type: 'beginRun', ...caller }));
     },

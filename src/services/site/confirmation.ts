@@ -9,7 +9,7 @@ import type { AccountOptions } from '../accounts/handlers.ts';
 import { resumeObjectDeletion } from '../backups/object-transfers.ts';
 import { listJobs } from '../jobs/handlers.ts';
 import { awaitsRestore, incompleteRestore } from '../schedules/incomplete-restore.ts';
-import { awaitsConfirmation } from '../schedules/unconfirmed-recovery.ts';
+import { awaitsConfirmation, confirmRecovery, firstUnconfirmedId } from '../schedules/unconfirmed-recovery.ts';
 
 export function confirmationHandlers(cluster: ClusterAccess, options: AccountOptions) {
   return {
@@ -32,7 +32,7 @@ export function confirmationHandlers(cluster: ClusterAccess, options: AccountOpt
 async function confirm(
   cluster: ClusterAccess,
   { config, files }: AccountOptions,
-  { account, dryRun, acceptLoss, adoptBackups }: Input<'confirmSiteRestore'>['body'],
+  { account, dryRun, acceptLoss, adoptBackups, replacesOriginal }: Input<'confirmSiteRestore'>['body'],
 ): Promise<Output<'confirmSiteRestore'>> {
   const { registry } = cluster;
   if (!dryRun) await refuseRunningRestore(cluster);
@@ -43,17 +43,14 @@ async function confirm(
       hint: 'run `archipelago backup restore --all` first, and confirm it without --account',
     });
   const schedules = [...registry.schedules.values()];
-  if (restore !== null && !dryRun && !acceptLoss) {
-    if (adoptBackups && !restore.isComplete) throw incompleteRestore();
-    // The confirmation also unlocks the schedules that it does not resume.
-    if (schedules.some((schedule) => awaitsRestore(registry, schedule))) throw incompleteRestore();
-  }
+  // The confirmation also unlocks the schedules that it does not resume.
+  const isIncomplete =
+    (adoptBackups && !restore?.isComplete) || schedules.some((each) => awaitsRestore(registry, each));
+  if (restore !== null && isIncomplete && !dryRun && !acceptLoss) throw incompleteRestore();
   const recovered = account === undefined ? schedules.filter((each) => awaitsConfirmation(registry, each)) : [];
   const standby = account === undefined && registry.standby?.awaitsConfirmation ? registry.standby : null;
-  if (registry.awaitsAdoption && !dryRun && (recovered.length > 0 || standby !== null))
-    throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
-      hint: 'run `archipelago gc adopt` first',
-    });
+  const isRecovery = account === undefined && firstUnconfirmedId(registry) !== undefined;
+  if (isRecovery && !dryRun) await checkRecovery(cluster, files, replacesOriginal);
   const { buckets } = await resumeObjectDeletion(cluster, files, { account, dryRun });
   const resumed = schedules.filter(
     (each) => recovered.includes(each) || (each.paused && restore?.scheduleIds.includes(each.scheduleId)),
@@ -64,13 +61,36 @@ async function confirm(
     if (standby !== null) await cluster.propose({ type: 'confirmStandby', standbyId: standby.standbyId });
     if (restore !== null)
       await cluster.propose({ type: 'confirmSiteRestore', startedAt: restore.startedAt, adoptBackups });
+    if (isRecovery) await confirmRecovery(cluster);
   }
-  const result = { schedules: resumed.map(({ name }) => name), ...(standby && { standby: true }), buckets };
+  const result = {
+    schedules: resumed.map(({ name }) => name),
+    ...(standby && { standby: true }),
+    ...(isRecovery && { recovery: true }),
+    buckets,
+  };
   if (restore === null) return { ...result, source: null };
   const { clusterId, adoptedClusterIds } = restore;
   const canAdopt = clusterId !== config.clusterId && schedules.some(({ target }) => target !== null);
   const source = canAdopt ? { clusterId, isAdopted: adoptBackups || adoptedClusterIds.includes(clusterId) } : null;
   return { ...result, source };
+}
+
+/** A restore in a rehearsal asks for a confirmation too, which must not count as that of the recovery. */
+async function checkRecovery(cluster: ClusterAccess, files: AccountOptions['files'], replacesOriginal: boolean) {
+  const { registry } = cluster;
+  if (registry.awaitsAdoption)
+    throw new ArchipelagoError('conflict', 'the recovery of this cluster is not finished', {
+      hint: 'run `archipelago gc adopt` first',
+    });
+  if (replacesOriginal) return;
+  const { buckets } = await resumeObjectDeletion(cluster, files, { dryRun: true });
+  if (registry.siteRestore?.isConfirmed !== false && buckets.length === 0) return;
+  throw new ArchipelagoError('conflict', 'confirming the restore would also confirm the recovery of this cluster', {
+    hint:
+      'if this cluster is no rehearsal, run `archipelago backup confirm --replaces-original`; ' +
+      '--account confirms only the restore of an account',
+  });
 }
 
 async function refuseRunningRestore(cluster: ClusterAccess): Promise<void> {

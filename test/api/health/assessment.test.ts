@@ -250,6 +250,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'nightly',
     schedule({ paused: true, pruningSuspended: true, awaitsConfirmation: true }),
   ],
+  [
+    'warning recovery-unconfirmed',
+    'backups to earlier targets',
+    { isRecoveryUnconfirmed: true, ...schedule({ paused: true, target: '/target' }) },
+  ],
   ['note schedule-not-pruning', 'nightly', schedule({ pruningSuspended: true })],
   [
     'warning gc-failing',

@@ -29,6 +29,11 @@ daemonTest("a rehearsal leaves the original's target unchanged", async () => {
   await node.json('gc', 'adopt');
   expect((await node.cli('health')).stdout).toMatch(/recovery-unconfirmed.*backup confirm/s);
   expect((await node.cli('schedule', 'run', 'often')).error?.hint).toContain('backup confirm');
+  const schedule = ['schedule', 'create', 'new', '--all', '--cron', '@daily', '--keep', '1'];
+  for (const command of [['backup', 'create', 'db'], ['backup', 'create', '--all'], schedule])
+    expect((await node.cli(...command, '--to', target)).error?.hint).toContain('backup confirm');
+  const own = temporaryDirectory();
+  for (const source of ['db', '--all', 'db']) await node.json('backup', 'create', source, '--to', own);
   // Two runs become due.
   await setTimeout(5000);
   await cluster.kill('n9');

@@ -84,6 +84,7 @@ requireTools(['qemu-io'])('temporary snapshots', () => {
     await node.json('trash', 'retention', '1d');
     await node.json('volume', 'rm', 'trashed');
     await qemuIo(node.uri('written'), 'write -P 8 1M 1M', 'flush');
+    await node.json('backup', 'confirm');
     const { id } = await node.json<{ id: string }>('backup', 'create', 'written', '--to', file('target'));
     expect(await print('gc', 'unprotect', ...socket)).toBe('Unprotected 4 snapshots.\n');
     expect(await node.json('gc', 'unprotect')).toEqual({ unprotected: [] });

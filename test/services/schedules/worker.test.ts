@@ -173,6 +173,15 @@ it('waits after a recovery for `backup confirm`, which resumes none that an oper
   expect(snapshots()).toEqual([nameAt(4)]);
 });
 
+it('does not take the confirmation of a restore for that of a recovery', async () => {
+  const { node, api } = await setUp();
+  await node.propose({ type: 'recover', incarnation: 1 });
+  await node.propose({ type: 'endAdoption' });
+  await api('beginSiteRestore', { body: { clusterId: 'lost', schedules: [], trashRetentionMs: 0 } });
+  await expect(api('confirmSiteRestore', { body: {} })).rejects.toThrow('would also confirm the recovery');
+  expect(await api('confirmSiteRestore', { body: { replacesOriginal: true } })).toMatchObject({ recovery: true });
+});
+
 it('prunes nothing after a recovery and its own resumption, until its retention is set again', async () => {
   const { node, api, passTo, snapshots } = await setUp({ volumes: ['a', 'b'], keep: 1 });
   await api('pauseSchedule', { name: 's' });

@@ -7,7 +7,7 @@ import { STORE_FAULTS } from '../operations/store-faults.ts';
 import { TRASH_OPERATIONS } from '../operations/trash.ts';
 import { VOLUME_OPERATIONS } from '../operations/volumes.ts';
 import { type Plan, planOf } from '../plan.ts';
-import type { Operation } from '../run.ts';
+import type { Operation, Run } from '../run.ts';
 import { modelScenario } from '../scenario.ts';
 import { BACKUP_BUGS } from './bugs.ts';
 import { makeDeterministic } from './determinism.ts';
@@ -26,8 +26,19 @@ const OPERATIONS: readonly Operation[] = [
   ...TRASH_OPERATIONS.map((operation) => ({ ...operation, weight: operation.weight / 3 })),
   ...VOLUME_BACKUPS,
   ...SITE_BACKUPS,
-  ...DISASTERS.map((disaster) => ({ ...disaster, weight: 0.7, prelude: PRELUDE })),
+  ...DISASTERS.map((disaster) => ({
+    ...disaster,
+    weight: 0.7,
+    prelude: PRELUDE,
+    perform: (run: Run) => disaster.perform(run).then(() => confirmRecovery(run)),
+  })),
 ];
+
+/** An unconfirmed cluster refuses the target. */
+async function confirmRecovery(run: Run): Promise<void> {
+  if (run.registry.collection().awaitsConfirmation)
+    await run.succeed(run.anyNode().propose({ type: 'confirmRecovery' }));
+}
 
 function backupPlanOf(seed: number): Plan {
   const plan = planOf(seed, OPERATIONS);

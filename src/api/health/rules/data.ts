@@ -115,16 +115,19 @@ function checkRecovery({ summary, volumes, isRestoreUnconfirmed = false }: Healt
   ];
 }
 
-function checkConfirmation({ schedules, standby }: HealthFacts): HealthProblem | false {
+function checkConfirmation({ schedules, standby, summary, isRecoveryUnconfirmed }: HealthFacts): HealthProblem | false {
   const waiting = schedules === 'failed' ? [] : schedules.filter(({ awaitsConfirmation }) => awaitsConfirmation);
   const paused = [
     ...(waiting.length > 0 ? [namesOf('schedule', waiting)] : []),
     ...(standby?.awaitsConfirmation ? ['the standby'] : []),
   ];
-  if (paused.length === 0) return false;
+  // Until the adoption, `recovery-unfinished` names the next step.
+  const isNext = isRecoveryUnconfirmed && summary !== 'failed' && !summary.gcSuspended;
+  if (paused.length === 0 && !isNext) return false;
+  const effect = paused.length > 0 ? `has paused ${paused.join(', and ')}` : 'blocks backups to earlier targets';
   return {
     code: 'recovery-unconfirmed',
-    message: `The recovery has paused ${paused.join(', and ')}, because this cluster may be a copy of one in service.`,
+    message: `The recovery ${effect}, because this cluster may be a copy of one in service.`,
     hint:
       'If this cluster replaces the original, check the retentions in `archipelago schedule ls`, then run ' +
       '`archipelago backup confirm`. Never confirm a rehearsal.',

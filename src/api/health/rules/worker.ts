@@ -32,7 +32,7 @@ export function checkWorkers(facts: HealthFacts): RuleResults {
   ];
 }
 
-function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
+function checkSchedules({ schedules: all, nowMs, isRecoveryUnconfirmed }: HealthFacts): RuleResults {
   if (all === 'failed') return [];
   // A superseded or unconfirmed one has its own finding, and must not be resumed.
   const schedules = all.filter(({ supersededBy, awaitsConfirmation }) => !supersededBy && !awaitsConfirmation);
@@ -44,7 +44,8 @@ function checkSchedules({ schedules: all, nowMs }: HealthFacts): RuleResults {
     return overdue && Math.abs(nowMs - Date.parse(since)) > MIN_OVERDUE_MS;
   });
   const empty = schedules.filter(({ all, lastRun }) => !all && lastRun?.ok && lastRun.succeeded === 0);
-  const paused = schedules.filter((each) => each.paused);
+  // An unconfirmed recovery refuses to resume a backup schedule.
+  const paused = schedules.filter((each) => each.paused && !(isRecoveryUnconfirmed && each.target));
   const unpruned = schedules.filter(({ pruningSuspended }) => pruningSuspended);
   const retention = unpruned.length === 1 ? retentionFlags(unpruned[0]!) : '--keep N';
   const command = (verb: string, some: readonly { name: string }[], flags = '') =>

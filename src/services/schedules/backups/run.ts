@@ -1,5 +1,6 @@
 /** Executes the runs of a backup schedule, on the leader. Only the workers access the target. */
 
+import { refuseOriginalTarget } from '../../../backup/history/rollback.ts';
 import {
   type CatalogStep,
   driveRun,
@@ -16,6 +17,7 @@ import { noticePromotions, supersededError } from '../promotions.ts';
 import { hasOnlyVolumeErrors, ranOutOfSpace } from '../repeat.ts';
 import type { ScheduledRun } from '../run.ts';
 import { groupsOf, refuseOversized, volumesOf } from '../selection.ts';
+import { firstUnconfirmedId } from '../unconfirmed-recovery.ts';
 import type { Background } from './background.ts';
 import { backupSnapshotsOf, reconcileBases } from './bases.ts';
 import { detachSweep } from './detached-sweep.ts';
@@ -162,6 +164,7 @@ class BackupRun implements RunExecutor<VolumeRecord> {
     const current = await noticePromotions(run.cluster, run.schedule, survey.promotions);
     const superseded = supersededError(current, 'cancelled');
     if (superseded !== null) throw superseded;
+    refuseOriginalTarget(run.schedule.target!.location, survey.lastId ?? 0, firstUnconfirmedId(run.cluster.registry));
     run.recordLostNames(survey.lostNames ?? []);
     this.isFollowed = survey.isFollowed;
     const state = survey.noncurrentVersions;

@@ -4,7 +4,7 @@ import { targetKeyOf } from '../../../backup/create/bases.ts';
 import { backUpGroup } from '../../../backup/create/batch.ts';
 import { completeGroups } from '../../../backup/groups.ts';
 import { listHeaders } from '../../../backup/history/list.ts';
-import { runIdOf } from '../../../backup/history/timeline.ts';
+import { lastIdOf, runIdOf } from '../../../backup/history/timeline.ts';
 import type { Header } from '../../../backup/manifest.ts';
 import { beginRun, finishRun } from '../../../backup/site/run.ts';
 import { listPromotions, scheduleKeyOf, sweepPins } from '../../../backup/standby-marks.ts';
@@ -49,9 +49,8 @@ function siteOf(context: WorkerContext) {
 }
 
 async function survey(context: WorkerContext): Promise<Survey> {
-  const backups = (await listHeaders(context)).headers.filter(
-    ({ part, clusterId }) => part === undefined && clusterId === context.call.clusterId,
-  );
+  const own = (await listHeaders(context)).headers.filter(({ clusterId }) => clusterId === context.call.clusterId);
+  const backups = own.filter(({ part }) => part === undefined);
   const ofRun = await dropDamaged(headersOfRun(backups, context), context);
   const scheduleKey = scheduleKeyOf(context.call.clusterId, context.call.schedule.name);
   return {
@@ -60,6 +59,7 @@ async function survey(context: WorkerContext): Promise<Survey> {
     isFollowed: !isFrequent(context.call.schedule) && (await isFollowed(backups, context)),
     noncurrentVersions: (await context.target.noncurrentVersions?.()) ?? null,
     backupIds: backups.map((backup) => backup.id),
+    lastId: lastIdOf(own),
     lostNames: await readLostNames(backups, context),
     finished: completeGroups(ofRun).map((group) => group.map(({ volumeId }) => volumeId)),
   };

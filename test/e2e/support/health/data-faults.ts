@@ -127,6 +127,7 @@ export const WORKER_FAULTS: readonly Fault[] = [
       await cluster.admin('n1').request('startScrub');
       return async () => {
         await cluster.json('gc', 'adopt');
+        await cluster.json('backup', 'confirm');
         await cluster.json('volume', 'rm', 'unlogged', '--permanent');
         await cluster.json('gc', 'run');
         await scrub(cluster);
@@ -153,6 +154,7 @@ export const WORKER_FAULTS: readonly Fault[] = [
       await cluster.json('schedule', 'pause', 'recovered');
       await restart(cluster, 'n1', () => recover(cluster));
       await cluster.json('gc', 'adopt');
+      await cluster.json('backup', 'confirm');
       await cluster.json('schedule', 'resume', 'recovered');
       return () => schedule.update({ keep: 1 });
     },

@@ -213,3 +213,18 @@ it('backs up the volumes of a split group, but fails', async () => {
   await time.pass(120_000);
   expect(schedule().last).toBe(last);
 });
+
+it('uses no target of the original until the recovery is confirmed, even if the schedule was paused', async () => {
+  const { node, api, run, workers } = await setUp({ paused: true });
+  workers.lastId = 6;
+  await node.propose({ type: 'recover', incarnation: 1 });
+  await node.propose({ type: 'endAdoption' });
+  const refusal = { hint: expect.stringContaining('backup confirm') };
+  await expect(api('resumeSchedule', { name: 's' })).rejects.toMatchObject(refusal);
+  await api('updateSchedule', { name: 's', body: { keep: 3 } });
+  await api('resumeSchedule', { name: 's' });
+  expect((await run()).failures).toMatchObject([{ error: refusal }]);
+  expect(workers.steps).toEqual(['survey']);
+  await api('confirmSiteRestore', { body: {} });
+  expect(await run()).toMatchObject(SUCCESS);
+});

@@ -41,6 +41,7 @@ class FakeWorkers {
   sweepMs = 0;
   sweepResult: Partial<Maintenance> = {};
   isFollowed = false;
+  lastId = 0;
   brokenNode = '';
   isFull = false;
   mostInFlight = 0;
@@ -85,8 +86,9 @@ class FakeWorkers {
     const finished = this.backups
       .filter((each) => each.location === location && each.run === run)
       .map(({ id }) => [String(id)]);
+    const { isFollowed, lastId } = this;
     if (kind === 'survey')
-      return { targetKey: scheduleId, backupIds: [], finished, promotions: [], isFollowed: this.isFollowed };
+      return { targetKey: scheduleId, backupIds: [], finished, promotions: [], isFollowed, lastId };
     if (kind === 'finishCatalog') this.omissions.push(busyIds);
     if (kind.endsWith('Catalog')) return this.isFull ? [{ volume: null, error: errorOf('no-space').toBody() }] : [];
     const freedBytes = kind === 'freeSpace' ? this.freeSpace(keepsInterrupted) : 0;

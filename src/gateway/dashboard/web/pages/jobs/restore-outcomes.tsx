@@ -117,7 +117,13 @@ export function UnconfirmedNotice() {
 }
 
 async function reviewPaused(): Promise<void> {
-  const { schedules, buckets, source } = await api('confirmSiteRestore', { body: { dryRun: true } });
+  const { schedules, buckets, source, recovery } = await api('confirmSiteRestore', { body: { dryRun: true } });
+  // The request would also give a rehearsal the targets of the original.
+  if (recovery)
+    return toast(
+      'The recovery of this cluster is not confirmed. Unless it is a rehearsal, run backup confirm.',
+      'danger',
+    );
   const list = (names: string[]) => <Name wrap text={names.length === 0 ? 'None' : formatList(names, MAX_NAMED)} />;
   const facts: (Fact | false)[] = [
     ['Schedules', list(schedules)],
