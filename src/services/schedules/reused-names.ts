@@ -1,8 +1,10 @@
 /**
  * Schedules select volumes by label, but operators restore by name. A name is **reused** if the schedule's newest
  * backup or snapshot of that name is of another volume than the one that has the name now, its **holder**.
+ * A name is **vacated** if it has no holder, and the volume of that newest copy has another name now.
  *
- * Invariant: a run prunes no backup of a reused name, and fails unless it covers the holder. A release ends both.
+ * Invariant: a run prunes no backup of a reused name, and fails unless it covers the holder. A release ends both. A
+ * vacated name keeps its newest copy, because nothing else would show that a later holder reuses it.
  */
 import { ArchipelagoError, formatLabel, RELEASED_LABEL } from '../../base/index.ts';
 import { isReplaced, type Registry, type Schedule, type VolumeRecord } from '../../registry/index.ts';
@@ -12,6 +14,7 @@ export interface NameHolder {
   readonly id: string;
   readonly name: string;
   readonly isCovered: boolean;
+  readonly isReleased?: boolean;
 }
 
 /** A backup or a snapshot, with the name that its volume had then. */
@@ -22,19 +25,32 @@ export interface NamedCopy {
 
 export const releaseLabelOf = ({ scheduleId }: Schedule) => RELEASED_LABEL + scheduleId;
 
-/** Returns the holders among these records that the schedule must check. */
+/** Returns the volumes in service among these records. */
 export function holdersAmong(records: readonly VolumeRecord[], schedule: Schedule): NameHolder[] {
   const key = releaseLabelOf(schedule);
   const isInService = (record: VolumeRecord) => covers({ labels: {}, all: true }, record) && !isReplaced(record);
   return records
-    .filter((record) => isInService(record) && record.labels[key] !== record.name)
-    .map((record) => ({ id: String(record.id), name: record.name, isCovered: covers(schedule, record) }));
+    .filter(isInService)
+    .map((record) => ({
+      id: String(record.id),
+      name: record.name,
+      isCovered: covers(schedule, record),
+      isReleased: record.labels[key] === record.name,
+    }));
 }
 
 /** `copies` are the schedule's, oldest first. */
 export function findReusedNames(copies: readonly NamedCopy[], holders: readonly NameHolder[]): NameHolder[] {
   const newestIds = new Map(copies.map(({ volume, volumeId }) => [volume, volumeId]));
-  return holders.filter(({ id, name }) => (newestIds.get(name) ?? id) !== id);
+  return holders.filter(({ id, name, isReleased }) => !isReleased && (newestIds.get(name) ?? id) !== id);
+}
+
+/** Returns the newest copy of each vacated name. `copies` are the schedule's, oldest first. */
+export function findVacatedCopies<Copy extends NamedCopy>(copies: readonly Copy[], holders: readonly NameHolder[]) {
+  const names = new Set(holders.map(({ name }) => name));
+  const ids = new Set(holders.map(({ id }) => id));
+  const newest = new Map(copies.map((copy) => [copy.volume, copy]));
+  return [...newest.values()].filter(({ volume, volumeId }) => !names.has(volume) && ids.has(volumeId));
 }
 
 /** Returns the reused names whose holder the schedule does not cover. */
@@ -42,15 +58,19 @@ export const findLostNames = (copies: readonly NamedCopy[], holders: readonly Na
   findReusedNames(copies, holders).flatMap(({ name, isCovered }) => (isCovered ? [] : name));
 
 /** The name of a scheduled snapshot starts with that of its volume, and its suffix has one `@`. */
-export function copyOfSnapshot({ name, originId }: VolumeRecord): NamedCopy {
+function copyOfSnapshot({ name, originId }: VolumeRecord): NamedCopy {
   return { volume: name.slice(0, name.lastIndexOf('@')), volumeId: String(originId) };
 }
 
-/** Like `findLostNames`, for the schedule's snapshots in any order. */
-export function findLostSnapshotNames(registry: Registry, schedule: Schedule, snapshots: readonly VolumeRecord[]) {
-  const copies = snapshots.toSorted((a, b) => a.id - b.id).map(copyOfSnapshot);
-  const records = [...new Set(copies.map(({ volume }) => volume))].flatMap((name) => registry.byName(name) ?? []);
-  return findLostNames(copies, holdersAmong(records, schedule));
+/** Returns the lost names, and the snapshots that stay for their name. `snapshots` are the schedule's, in any order. */
+export function checkSnapshotNames(registry: Registry, schedule: Schedule, snapshots: readonly VolumeRecord[]) {
+  const copies = snapshots.toSorted((a, b) => a.id - b.id).map((each) => ({ ...copyOfSnapshot(each), id: each.id }));
+  const named = [...new Set(copies.map(({ volume }) => volume))].flatMap((name) => registry.byName(name) ?? []);
+  const origins = registry.byIds([...new Set(snapshots.flatMap(({ originId }) => originId ?? []))]);
+  const holders = holdersAmong([...new Map([...named, ...origins].map((each) => [each.id, each])).values()], schedule);
+  const lostNames = new Set(findLostNames(copies, holders));
+  const spared = [...copies.filter(({ volume }) => lostNames.has(volume)), ...findVacatedCopies(copies, holders)];
+  return { lostNames: [...lostNames], sparedIds: new Set(spared.map(({ id }) => id)) };
 }
 
 export function lostNamesError(schedule: Schedule, names: readonly string[]): ArchipelagoError {

@@ -14,7 +14,7 @@ import { takeGroup } from '../volumes/group-snapshots.ts';
 import { refuseInUse } from '../volumes/in-use.ts';
 import { takeSyncedSnapshot } from '../volumes/synced-snapshots.ts';
 import { applyRetention } from './retention.ts';
-import { copyOfSnapshot, findLostSnapshotNames } from './reused-names.ts';
+import { checkSnapshotNames } from './reused-names.ts';
 import type { ScheduledRun } from './run.ts';
 import { groupsOf, refuseOversized, volumesOf } from './selection.ts';
 
@@ -41,11 +41,11 @@ export async function runSnapshots(run: ScheduledRun): Promise<void> {
       throw error;
     }
   });
-  const lostNames = await readLostNames(run);
-  run.recordLostNames([...lostNames]);
+  const { lostNames, sparedIds } = await checkNames(run);
+  run.recordLostNames(lostNames);
   for (const group of prunable) {
     await run
-      .retry(() => prune(run, group, lostNames))
+      .retry(() => prune(run, group, sparedIds))
       .catch((error: unknown) => {
         run.signal.throwIfAborted();
         run.recordFailure(group[0]!.name, error);
@@ -53,13 +53,12 @@ export async function runSnapshots(run: ScheduledRun): Promise<void> {
   }
 }
 
-async function readLostNames({ cluster: { registry }, current: schedule }: ScheduledRun): Promise<Set<string>> {
-  if (schedule.all) return new Set();
+async function checkNames({ cluster: { registry }, current: schedule }: ScheduledRun) {
   const scheduled: VolumeRecord[] = [];
   await visitInSlices(registry.sortedRecords(), (record) => {
     if (record.scheduled !== undefined) scheduled.push(record);
   });
-  return new Set(findLostSnapshotNames(registry, schedule, snapshotsOfSchedule(scheduled, schedule.scheduleId)));
+  return checkSnapshotNames(registry, schedule, snapshotsOfSchedule(scheduled, schedule.scheduleId));
 }
 
 async function takeOnce(run: ScheduledRun, id: VolumeId): Promise<void> {
@@ -99,10 +98,10 @@ async function takeGroupOnce(run: ScheduledRun, group: Group): Promise<void> {
   }
 }
 
-async function prune(run: ScheduledRun, group: Group, lostNames: ReadonlySet<string>): Promise<void> {
+async function prune(run: ScheduledRun, group: Group, sparedIds: ReadonlySet<VolumeId>): Promise<void> {
   const { cluster } = run;
   for (const { snapshots, retention } of await run.expired((schedule) => expiredGroups(run, group, schedule))) {
-    if (snapshots.some((snapshot) => lostNames.has(copyOfSnapshot(snapshot).volume))) continue;
+    if (snapshots.some(({ id }) => sparedIds.has(id))) continue;
     try {
       for (const snapshot of snapshots) await refuseInUse(cluster, snapshot, 'remove');
     } catch (error) {

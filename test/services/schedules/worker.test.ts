@@ -379,3 +379,13 @@ it('releases only the name that a volume has at that time', async () => {
   await api('renameVolume', { name: 'a', body: { name: 'b' } });
   expect((await passTo(3)).lastRun?.failures).toMatchObject([{ volume: 'b' }]);
 });
+
+it('keeps the newest snapshot of a vacated name, and so fails for a later holder', async () => {
+  const { api, passTo, snapshots } = await setUp({ keep: 1 });
+  await passTo(1);
+  await api('renameVolume', { name: 'a', body: { name: 'old' } });
+  expect((await passTo(3)).lastRun?.ok).toBe(true);
+  expect(snapshots()).toEqual([nameAt(1), nameAt(3, 'old')]);
+  await api('createVolume', { body: { name: 'a', size: 512 } });
+  expect((await passTo(4)).lastRun?.failures).toMatchObject([{ volume: 'a' }]);
+});

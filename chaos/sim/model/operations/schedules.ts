@@ -52,7 +52,10 @@ async function runSchedule(run: Run): Promise<void> {
   await run.succeed(awaitRun(run, name));
   const taken = model.scheduledSnapshots.get(schedule.scheduleId)!;
   const isConfirmed = model.confirmedSchedules.has(schedule.scheduleId);
-  const lostNames = findLostNames(run, snapshotsOfSchedule([...before.values()], schedule.scheduleId), volumes);
+  const earlier = snapshotsOfSchedule([...before.values()], schedule.scheduleId).sort((a, b) => a.id - b.id);
+  const lostNames = findLostNames(run, earlier, volumes);
+  const lastOfNames = new Map(earlier.map((each) => [volumeNameOf(each.name), each.id]));
+  for (const volume of model.ofKind('volume')) lastOfNames.delete(volume.name);
   for (const volume of volumes) {
     // A run whose snapshot fails for lack of space still prunes.
     const prunes = addSnapshot(run, volume, taken) || cluster.faults.fullFor !== null;
@@ -66,6 +69,8 @@ async function runSchedule(run: Run): Promise<void> {
     });
     for (const [id, givenName] of own.slice(0, -schedule.keep!)) {
       if (before.get(id)!.protected || lostNames.has(volumeNameOf(givenName))) continue;
+      // A name that a rename has vacated keeps its newest snapshot.
+      if (lastOfNames.get(volumeNameOf(givenName)) === id) continue;
       run.note('snapshot pruned', givenName);
       model.disks.delete(id);
     }
@@ -77,9 +82,7 @@ const volumeNameOf = (snapshot: string) => snapshot.slice(0, snapshot.lastIndexO
 
 /** Returns the names of the volumes outside the schedule whose newest scheduled snapshot is of another volume. */
 function findLostNames({ model }: Run, snapshots: VolumeRecord[], covered: readonly Disk[]): Set<string> {
-  const origins = new Map(
-    snapshots.sort((a, b) => a.id - b.id).map((each) => [volumeNameOf(each.name), each.originId]),
-  );
+  const origins = new Map(snapshots.map((each) => [volumeNameOf(each.name), each.originId]));
   const outside = model.ofKind('volume').filter((volume) => !covered.includes(volume));
   return new Set(outside.flatMap(({ id, name }) => ((origins.get(name) ?? id) === id ? [] : name)));
 }

@@ -11,7 +11,7 @@ import {
 import { DAY_MS } from '../../../base/index.ts';
 import type { Retention, Schedule } from '../../../registry/index.ts';
 import { applyRetention } from '../retention.ts';
-import { findReusedNames, type NameHolder } from '../reused-names.ts';
+import { findReusedNames, findVacatedCopies, type NameHolder } from '../reused-names.ts';
 
 export type ScheduledBackup = LinkedBackup &
   Pick<BackupView, 'volume' | 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'>;
@@ -52,7 +52,8 @@ const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
 /**
  * Returns the ids of the expired backups. A volume keeps one backup of each run that the retention keeps, and also its
  * newest intact backup, and the newest one whose whole group is intact. Backups of damaged data displace neither.
- * A reused name keeps all its backups until its holder has a good one.
+ * A reused name keeps all its backups until its holder has a good one. A vacated name keeps its newest one, and its
+ * newest good one, for `keepRemovedDays`.
  */
 export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetState, facts: RetentionFacts): string[] {
   const { schedule, startedAt, wallMs } = facts;
@@ -89,11 +90,12 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
     return history.filter((backup) => !kept.has(backup));
   });
   const local = own.filter(({ clusterId }) => clusterId === facts.clusterId);
-  const reused = [local, local.filter((backup) => good.has(backup))].flatMap((copies) =>
-    findReusedNames(copies, facts.nameHolders),
-  );
+  const kinds = [local, local.filter((backup) => good.has(backup))];
+  const reused = kinds.flatMap((copies) => findReusedNames(copies, facts.nameHolders));
+  const vacated = kinds.flatMap((copies) => findVacatedCopies(copies, facts.nameHolders));
+  const spared = new Set(vacated.filter((backup) => !isOutdated(backup)));
   const sparedNames = new Set(reused.map(({ name }) => name));
-  return expired.filter(({ volume }) => !sparedNames.has(volume)).map(({ id }) => id);
+  return expired.filter((backup) => !sparedNames.has(backup.volume) && !spared.has(backup)).map(({ id }) => id);
 }
 
 /** A backup that is dated in the future counts as of the next one that is not. */

@@ -148,3 +148,15 @@ it.each([
   const facts = { ...FACTS, nameHolders: [{ id: 'b', name: 'db', isCovered: true }] };
   expect(expiredBackups({ backups, damagedIds, isFull: false, agesMs: new Map() }, facts).join(' ')).toBe(expected);
 });
+
+it.each([
+  ['its newest backup', 'a1 a2 a3 a4 a5', undefined, 'a1 a3'],
+  ['its newest good backup too', 'a1 a2? a3 a4 a5', undefined, 'a3'],
+  ['nothing beyond `keepRemovedDays`', 'a1 a2 a3 a4 a5', 1, 'a1 a2 a3'],
+])('a name that a rename has vacated keeps %s', (_, text, keepRemovedDays, expected) => {
+  const backups = text.split(' ').map((id) => ({ ...backupOf(id), volume: /^a[12]/.test(id) ? 'db' : 'db-old' }));
+  const agesMs = new Map(backups.map(({ id }) => [id, Infinity]));
+  const schedule = { ...FACTS.schedule, ...(keepRemovedDays && { keepRemovedDays }) };
+  const facts = { ...FACTS, schedule, nameHolders: [{ id: 'a', name: 'db-old', isCovered: true }] };
+  expect(expiredBackups({ backups, damagedIds: new Set(), isFull: false, agesMs }, facts).join(' ')).toBe(expected);
+});
