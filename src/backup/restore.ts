@@ -10,7 +10,7 @@ import { refusePlainStore } from './encrypted-source.ts';
 import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { salvaging } from './salvage/salvage.ts';
-import { damageWarnings, refuseSourceDamage } from './source-damage.ts';
+import { damageWarnings, refuseSourceDamage, unsyncedWarnings } from './source-damage.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
 import { requireManifest } from './volumes/reading.ts';
 import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
@@ -82,7 +82,7 @@ async function restoreSelection(
         chosen.settings.accountId = await requireSameTenant(header, options.account, context);
       else chosen.warnings.push(`backup ${header.id} has no account; check that it belongs to '${options.account}'`);
     }
-    chosen.warnings.push(...damageWarnings(header));
+    chosen.warnings.push(...damageWarnings(header), ...unsyncedWarnings(header));
     members.push({ ...chosen, header, lostRanges: [] });
   }
   members[0]!.warnings.unshift(...warnings);

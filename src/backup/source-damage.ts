@@ -45,3 +45,8 @@ export function refuseSourceDamage(header: Pick<Header, 'id' | 'volume' | 'sourc
 export function damageWarnings({ id, volume, sourceDamage }: Pick<Header, 'id' | 'volume' | 'sourceDamage'>): string[] {
   return sourceDamage === undefined ? [] : [`backup ${id} of '${volume}' was taken of damaged data: ${sourceDamage}`];
 }
+
+/** Such a backup is crash-consistent, so nothing refuses it. */
+export function unsyncedWarnings({ id, volume, syncFailure }: Pick<Header, 'id' | 'volume' | 'syncFailure'>): string[] {
+  return syncFailure === undefined ? [] : [`backup ${id} of '${volume}' may lack recent files: ${syncFailure}`];
+}

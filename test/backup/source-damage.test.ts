@@ -93,3 +93,11 @@ it('fails if the check does, and warns of a node that lacks it', async () => {
   routes.snapshotDamage = failWith('not-found');
   expect(await backUp(RIGHT)).toMatchObject({ warnings: [expect.stringContaining('not checked for known damage')] });
 });
+
+it('records a failed sync of the mount, and restores that backup with a warning', async () => {
+  const { backUp, restore, routes } = await startNode();
+  const { beginBackup } = routes;
+  routes.beginBackup = () => ({ ...beginBackup(), syncFailure: 'the sync has failed' });
+  const restored = await restore((await backUp(RIGHT)).id);
+  expect(Reflect.get(restored, 'warnings')).toContainEqual(expect.stringContaining('may lack recent files'));
+});

@@ -3,7 +3,7 @@
 import { timestamp, volumeName } from '../fields.ts';
 import type { Infer, Operations, Zod } from '../operation.ts';
 import { MAX_GROUP_VOLUMES } from '../volumes/group-snapshots.ts';
-import { backupId, encryptedSource, sourceDetails } from './views.ts';
+import { backupId, encryptedSource, sourceDetails, syncFailure } from './views.ts';
 
 /** Identifies the content of a snapshot. No request can change any of these fields. */
 export type SnapshotIdentity = Infer<typeof snapshotIdentity>;
@@ -65,6 +65,7 @@ export const backupSessionOperations = {
         snapshot: snapshotIdentity(z),
         isRestoredSnapshot: z.literal(true).optional().describe('its id is newer than its data'),
         encryptedSource: encryptedSource(z),
+        syncFailure: syncFailure(z),
         usesLayers: z.literal(true).describe('the manifest may have version 2'),
         warnings: z.array(z.string()).optional().describe('only if the sync of a mount has failed; since 0.8.0'),
         bases: baseList(z).describe(

@@ -20,6 +20,9 @@ export type BackupView = Infer<typeof backupView>;
 export const encryptedSource = (z: Zod) =>
   z.literal(true).optional().describe('only if the backed-up cluster has an encrypted store; since 0.8.0');
 
+export const syncFailure = (z: Zod) =>
+  z.string().optional().describe('only if the sync of a mount has failed before the snapshot; since 0.8.0');
+
 export const backupView = (z: Zod) =>
   z.object({
     id: backupId(z),
@@ -37,6 +40,7 @@ export const backupView = (z: Zod) =>
     ...z.object(sourceDetails(z)).partial().shape,
     sourceDamage: z.string().optional().describe('only if the data was known to be damaged when it was backed up'),
     encryptedSource: encryptedSource(z),
+    syncFailure: syncFailure(z),
   });
 
 export type CreatedBackup = Infer<typeof createdBackup>;

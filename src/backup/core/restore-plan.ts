@@ -32,7 +32,12 @@ export interface PlanRequest extends OlderCopyPolicy {
 }
 
 export type BackupFacts =
-  | { readonly dataBytes: number; readonly damage: string | null; readonly isUnusedFirstVolume: boolean }
+  | {
+      readonly dataBytes: number;
+      readonly damage: string | null;
+      readonly isUnusedFirstVolume: boolean;
+      readonly warnings?: readonly string[];
+    }
   | { readonly problem: string };
 
 export interface RestoreFacts {
@@ -184,6 +189,7 @@ class Planner {
     const backup = this.facts.backups.get(result.backup)!;
     if ('dataBytes' in backup) result.dataBytes = backup.dataBytes;
     if (result.state !== 'planned') return;
+    if ('dataBytes' in backup) result.warnings.push(...(backup.warnings ?? []));
     if ('problem' in backup) markFailed(result, backup.problem);
     else if (backup.damage !== null && this.request.acceptLoss) result.warnings.push(backup.damage);
     else if (backup.damage !== null)

@@ -1,7 +1,7 @@
 /** Opens a backup as a disk, without a cluster. */
 import type { TargetContext } from '../context.ts';
 import { withRestoreLease } from '../restore-leases.ts';
-import { damageWarnings, refuseSourceDamage } from '../source-damage.ts';
+import { damageWarnings, refuseSourceDamage, unsyncedWarnings } from '../source-damage.ts';
 import { requireManifest } from '../volumes/reading.ts';
 import { selectBackup } from '../volumes/selection.ts';
 import { BackupDisk } from './backup-disk.ts';
@@ -24,7 +24,7 @@ export async function withBackupDisk(
   const { id, damagedBlocks = [] } = header;
   // Without the list, any read could return the damage.
   if (!acceptsLoss && damagedBlocks.length === 0) refuseSourceDamage(header);
-  for (const warning of [...warnings, ...damageWarnings(header)]) onWarning?.(warning);
+  for (const warning of [...warnings, ...damageWarnings(header), ...unsyncedWarnings(header)]) onWarning?.(warning);
   return withRestoreLease(id, context, async () => {
     const manifest = await requireManifest(target, id);
     const cache = createServingCache(target, manifest.table.size);

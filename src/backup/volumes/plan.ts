@@ -7,7 +7,7 @@ import { type BackupPair, type BackupState, findDiffering, needsWriteCheck } fro
 import { type BackupFacts, type PlanRequest, planVolumeSet, type VolumeSetPlan } from '../core/restore-plan.ts';
 import { handleOf } from '../handles.ts';
 import { contentDigestOf, type Header, readHeader, readStoredManifest } from '../manifest.ts';
-import { damageWarnings } from '../source-damage.ts';
+import { damageWarnings, unsyncedWarnings } from '../source-damage.ts';
 import { hasCode, isUnreadable, noSuchBackup } from '../target/errors.ts';
 import { findUnusedFirstVolume, wasUnused } from './first-volume.ts';
 import { restorableLabels } from './labels.ts';
@@ -134,7 +134,12 @@ async function readHeaders({ items }: PlanRequest, unusedName: string | undefine
       headers.set(backup, header);
       const [damage = null] = damageWarnings(header);
       const isUnusedFirstVolume = description.name === unusedName && wasUnused(description, header, all);
-      backups.set(backup, { dataBytes: header.dataBytes, damage, isUnusedFirstVolume });
+      backups.set(backup, {
+        dataBytes: header.dataBytes,
+        damage,
+        isUnusedFirstVolume,
+        warnings: unsyncedWarnings(header),
+      });
     } catch (error) {
       if (!isUnreadable(error) && !hasCode(error, 'not-found', 'io-error')) throw error;
       backups.set(backup, { problem: error.message });

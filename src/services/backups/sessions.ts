@@ -15,6 +15,7 @@ import {
   BACKUP_SESSION_LABEL,
   backupSnapshotName,
   GROUP_LABEL,
+  syncFailureOf,
   syncWarnings,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -167,6 +168,7 @@ class BackupSessions {
     const subject = isPart ? snapshot : volume;
     const group = snapshot.labels[GROUP_LABEL];
     const warnings = isPart ? [] : syncWarnings(snapshot, volume.name);
+    const syncFailure = syncFailureOf(snapshot)?.description;
     // A damaged block must not stop the backup of the rest. The manifest records it, and restores refuse it.
     const uriOf = (record: VolumeRecord) => unixNbdUri(config.nbd.socket, rescueExportName(record.id));
     const describeBase = ({ record, ...base }: Base) => ({ ...base, snapshot: identityOf(record), uri: uriOf(record) });
@@ -188,6 +190,7 @@ class BackupSessions {
       snapshot: identityOf(snapshot),
       ...(snapshot.restoredFrom !== undefined && { isRestoredSnapshot: true as const }),
       ...(keyFileOf(config.store) !== undefined && { encryptedSource: true as const }),
+      ...(syncFailure && { syncFailure }),
       usesLayers: true,
       ...(warnings.length > 0 && { warnings }),
       bases: bases.map(describeBase),

@@ -1,5 +1,5 @@
 /** The steps of a snapshot schedule. */
-import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, MAX_VOLUME_NAME_BYTES, UNSYNCED_LABEL, type VolumeId } from '../../base/index.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import {
   type Retention,
@@ -114,12 +114,19 @@ async function prune(run: ScheduledRun, group: Group, sparedIds: ReadonlySet<Vol
   }
 }
 
-/** A run stays for the whole group if any member keeps it. Ids order the snapshots, whatever the leaders' clocks. */
+/**
+ * A run stays for the whole group if any member keeps it. Each keeps its newest synced snapshot too. Ids order the
+ * snapshots, whatever the leaders' clocks.
+ */
 function expiredGroups(run: ScheduledRun, group: Group, schedule: Schedule): ExpiredGroup[] {
   const retention = retentionOf(schedule);
   const startOf = ({ scheduled }: VolumeRecord) => scheduled!.startedAt;
   const histories = group.map(({ id }) => snapshotsOfSchedule(snapshotsOf(run, id), schedule.scheduleId));
   const kept = new Set(histories.flatMap((history) => [...applyRetention(history.map(startOf), retention)]));
+  for (const history of histories) {
+    const synced = history.findLast(({ labels }) => !(UNSYNCED_LABEL in labels));
+    if (synced !== undefined) kept.add(startOf(synced));
+  }
   return [...Map.groupBy(histories.flat(), startOf)]
     .filter(([start, snapshots]) => !kept.has(start) && !snapshots.some((snapshot) => snapshot.protected))
     .map(([, snapshots]) => ({ snapshots, retention }));

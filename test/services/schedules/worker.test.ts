@@ -389,3 +389,19 @@ it('keeps the newest snapshot of a vacated name, and so fails for a later holder
   await api('createVolume', { body: { name: 'a', size: 512 } });
   expect((await passTo(4)).lastRun?.failures).toMatchObject([{ volume: 'a' }]);
 });
+
+it('keeps the newest synced snapshot beside later ones whose sync has failed', async () => {
+  const { cluster, passTo, snapshots } = await setUp({ keep: 1 });
+  await passTo(1);
+  const access = cluster.nodes.get('n1')!.services.cluster;
+  const clientNodes = vi.spyOn(access.registry, 'clientNodesOf').mockReturnValue(['n2']);
+  const { atNode } = access;
+  vi.spyOn(access, 'atNode').mockImplementation((...call) =>
+    call[1] === 'syncMounts' ? Promise.resolve('timeout') : Reflect.apply(atNode, access, call),
+  );
+  await passTo(3);
+  expect(snapshots()).toEqual([nameAt(1), nameAt(3)]);
+  clientNodes.mockRestore();
+  await passTo(4);
+  expect(snapshots()).toEqual([nameAt(4)]);
+});

@@ -2,7 +2,7 @@
 
 import { Option } from 'commander';
 import type { BackupList } from '../../../api/backups/views.ts';
-import { damageWarnings } from '../../../backup/source-damage.ts';
+import { damageWarnings, unsyncedWarnings } from '../../../backup/source-damage.ts';
 import { ArchipelagoError, quotePadded } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
@@ -51,6 +51,7 @@ export const listCommand = (): LeafCommand<ObjectListOptions & { diverged?: true
       .filter(({ volume, volumeId }) => [undefined, volume, `id:${volumeId}`].includes(name))
       .filter(({ diverged }) => diverged || !call.options.diverged);
     warn(backups.flatMap(damageWarnings));
+    warn(backups.flatMap(unsyncedWarnings));
     warn(backups.flatMap(({ id, damaged }) => (damaged ? `backup ${id} has failed its last verification` : [])));
     return { json: backups, text: backups.length === 0 ? 'No backups.' : backupTable(backups) };
   },

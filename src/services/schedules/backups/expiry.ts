@@ -14,7 +14,7 @@ import { applyRetention } from '../retention.ts';
 import { findReusedNames, findVacatedCopies, type NameHolder } from '../reused-names.ts';
 
 export type ScheduledBackup = LinkedBackup &
-  Pick<BackupView, 'volume' | 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage'>;
+  Pick<BackupView, 'volume' | 'snapshotAt' | 'schedule' | 'group' | 'sourceDamage' | 'syncFailure'>;
 
 /** The state of the cluster just before a removal. */
 export interface RetentionFacts {
@@ -51,7 +51,8 @@ const runOf = ({ schedule }: ScheduledBackup) => schedule!.run;
 
 /**
  * Returns the ids of the expired backups. A volume keeps one backup of each run that the retention keeps, and also its
- * newest intact backup, and the newest one whose whole group is intact. Backups of damaged data displace neither.
+ * newest intact backup, and the newest one whose whole group is intact. Backups of damaged data displace neither,
+ * nor do those without the sync of a mount.
  * A reused name keeps all its backups until its holder has a good one. A vacated name keeps its newest one, and its
  * newest good one, for `keepRemovedDays`.
  */
@@ -65,6 +66,8 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
   const isWhole = (backup: ScheduledBackup) => whole.has(backup);
   const good = new Set(own.filter(isIntact).filter(hasGoodData));
   const wholeAndGood = new Set(completeGroups([...good]).flat());
+  const synced = new Set([...good].filter(({ syncFailure }) => syncFailure === undefined));
+  const wholeAndSynced = new Set(completeGroups([...synced]).flat());
   // A repeated group, or the worker of a previous leader, adds a second backup to a run.
   const bestOf = (some: ScheduledBackup[]) => some.findLast(isWhole) ?? some.findLast(isIntact) ?? some.at(-1);
   // Until a restored volume has a backup of its own, those of its source are its last ones.
@@ -82,7 +85,8 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
     // Damaged backups may lack different ranges.
     if (!history.some(isIntact)) return [];
     const kept = new Set([history.findLast(isIntact), history.findLast(isWhole)]);
-    for (const kind of [good, wholeAndGood]) kept.add(history.findLast((backup) => kind.has(backup)));
+    for (const kind of [good, wholeAndGood, synced, wholeAndSynced])
+      kept.add(history.findLast((backup) => kind.has(backup)));
     for (const run of applyRetention([...byRun.keys()], schedule)) kept.add(bestOf(byRun.get(run)!));
     // Without this backup, the earlier ones of its volume could not be told from diverged ones.
     for (const last of history.filter(({ id }) => switchIds.has(id)))

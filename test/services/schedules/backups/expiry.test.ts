@@ -160,3 +160,12 @@ it.each([
   const facts = { ...FACTS, schedule, nameHolders: [{ id: 'a', name: 'db-old', isCovered: true }] };
   expect(expiredBackups({ backups, damagedIds: new Set(), isFull: false, agesMs }, facts).join(' ')).toBe(expected);
 });
+
+it('keeps the newest synced backup beside later ones whose sync has failed', () => {
+  const backups = ['a1', 'a2', 'a3', 'a4', 'a5'].map((id) => ({
+    ...backupOf(id),
+    ...(id > 'a2' && { syncFailure: 'x' }),
+  }));
+  const state = { backups, damagedIds: new Set<string>(), isFull: false, agesMs: new Map() };
+  expect(expiredBackups(state, FACTS)).toEqual(['a1', 'a3']);
+});

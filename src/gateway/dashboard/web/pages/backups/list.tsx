@@ -194,13 +194,15 @@ function damageNotice(backups: BackupList['backups']) {
   );
 }
 
-function volumeCell({ volume, snapshotName, group, damaged, sourceDamage }: BackupList['backups'][number]) {
+function volumeCell(backup: BackupList['backups'][number]) {
+  const { volume, snapshotName, group, damaged, sourceDamage, syncFailure } = backup;
   const origin = [snapshotName, group && `in a group of ${plural(group.members, 'volume')}`].filter(Boolean).join(', ');
   return (
     <>
       <div>
         <Name text={volume} /> {damaged && <Badge tone="danger">Damaged</Badge>}{' '}
         {sourceDamage !== undefined && <Badge tone="warning">Taken of damaged data</Badge>}
+        {syncFailure !== undefined && <Badge tone="warning">May lack recent files</Badge>}
       </div>
       {origin !== '' && (
         <div class="muted small">
