@@ -40,6 +40,8 @@ export const REPLACED_LABEL = 'archipelago/replaced-by';
 export const RELEASED_LABEL = 'archipelago/released.';
 /** With the value `true`, marks the clones of a standby's drill. */
 export const DRILL_LABEL = 'standby-drill';
+/** On a drill's clone: its own id, the handle of the followed volume and the id of the backup, separated by spaces. */
+export const DRILL_SOURCE_LABEL = 'archipelago/drill-source';
 /** CreateVolume has created the volume with this id, and has not returned it yet. */
 export const UNFINISHED_LABEL = 'kubernetes/unfinished';
 /** The id of the volume that the CSI driver has cloned. */
@@ -117,6 +119,7 @@ export const RESERVED_LABELS: Readonly<Record<string, LabelPolicy>> = {
   [USERS_LOST_LABEL]:     policy('operator', 'keep', 'drop', 'keep',             'keep',             1),
   [BACKUP_DAMAGE_LABEL]:  policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [REPLACED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
+  [DRILL_SOURCE_LABEL]:   policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [UNSYNCED_LABEL]:       policy('operator', 'keep', 'drop', 'keep',             'keep',             0),
   [RELEASED_LABEL]:       policy('admin',    'keep', 'drop', 'keep',             'keep',             0),
   'archipelago/':         policy('operator', 'keep', 'drop', 'keep',             'keep',             0),

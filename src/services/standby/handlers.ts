@@ -4,9 +4,12 @@ import type { Output } from '../../api/admin.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { startJob } from '../../api/jobs/job.ts';
 import { MAX_DRILL_VOLUMES } from '../../api/standby.ts';
+import { handleOf } from '../../backup/handles.ts';
 import {
   ArchipelagoError,
   DRILL_LABEL,
+  DRILL_SOURCE_LABEL,
+  forEachBounded,
   matchesSelector,
   pause,
   refusePaddedSuffix,
@@ -28,6 +31,7 @@ import { standbyView } from './views.ts';
 const POLL_MS = 100;
 /** The target may have returned just now. */
 const MIN_SYNC_MS = 5000;
+const PARALLEL_LABELS = 32;
 const DRILL_LABELS = { [DRILL_LABEL]: 'true' };
 
 type Options = ScheduleOptions & PromotionOptions;
@@ -172,6 +176,12 @@ async function drill(
         const hint = 'remove the clones of the earlier drill, or choose another --suffix';
         throw new ArchipelagoError('exists', error.message, { hint });
       });
+      // A clone outlasts its replica. Without the label, the clean-up spares it, so a failure does not fail the drill.
+      await forEachBounded([...records.entries()], PARALLEL_LABELS, async ([place, { replica }]) => {
+        const id = ids[place]!;
+        const source = `${id} ${handleOf(replica.clusterId, replica.volumeId)} ${replica.backup}`;
+        await cluster.propose({ type: 'label', id, labels: { [DRILL_SOURCE_LABEL]: source } });
+      }).catch((error: unknown) => cluster.log.warn({ error: String(error) }, 'cannot label the clones of a drill'));
       const volumes = records.map(({ replica }, place) => ({
         id: String(ids[place]),
         name: replica.settings.name + suffix,

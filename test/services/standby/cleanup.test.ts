@@ -7,6 +7,7 @@ import {
   backupSnapshotName,
   CLAIM_LABEL,
   DRILL_LABEL,
+  DRILL_SOURCE_LABEL,
   type PageRef,
   REPLACED_LABEL,
   type VolumeId,
@@ -108,6 +109,7 @@ function standby({ isFollowing = true } = {}) {
     followSuccessor,
     restore,
     setAside,
+    request,
     cleanUp,
     plan,
   };
@@ -156,6 +158,28 @@ it('discards a last copy only if its loss is accepted, and accepts no loss in ge
   expect(removals).toEqual([]);
   holdings.backups = [SOURCE];
   expect(await cleanUp({ discard: ['disk'] })).toMatchObject([{ state: 'removed' }]);
+});
+
+it('links a drill to its source by identity, and not by name, once its replica is gone', async () => {
+  const { harness, holdings, roots, snapshot, followSuccessor, request, plan } = standby();
+  followSuccessor(1 as VolumeId);
+  const { volumes } = await request('drillStandby', { body: { suffix: '-drill' } });
+  const { labels } = harness.volume(Number(volumes[0]!.id) as VolumeId);
+  const source = labels[DRILL_SOURCE_LABEL]!.replace(/^\d+ /, '');
+  const origin = harness.create('origin').id;
+  harness.acquire(origin, 'a');
+  const { id: snapshotId, root } = snapshot(origin, 'origin@1');
+  const { id } = harness.do({ type: 'clone', snapshotId, name: 'disk2-drill', sizeBytes: null, createdAt: NOON });
+  roots.set(id, root!);
+  const planWith = (value: string | null) => {
+    harness.do({ type: 'label', id, labels: { [DRILL_LABEL]: 'true', [DRILL_SOURCE_LABEL]: value } });
+    return plan().then((items) => items.find(({ name }) => name === 'disk2-drill'));
+  };
+  for (const value of [null, `1 ${source}`, `${id} removed backup`])
+    expect(await planWith(value)).toMatchObject(LAST_COPY);
+  expect(await planWith(`${id} ${source}`)).toMatchObject(PLANNED);
+  holdings.backups = ['removed'];
+  expect(await planWith(`${id} removed backup`)).toMatchObject(PLANNED);
 });
 
 it('does not take a promoted volume for a drill because of its label', async () => {

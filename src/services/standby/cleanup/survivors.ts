@@ -1,12 +1,11 @@
 /** Finds where the data of a leftover may live on: in a successor in this cluster, or in backups. */
 import { handleOf } from '../../../backup/handles.ts';
-import { REPLACED_LABEL } from '../../../base/index.ts';
+import { DRILL_SOURCE_LABEL, REPLACED_LABEL } from '../../../base/index.ts';
 import { visitInSlices } from '../../../cluster/slices.ts';
 import { isReplaced, type Registry, replicasOf, type VolumeRecord } from '../../../registry/index.ts';
 import { isListed } from '../../volumes/filters.ts';
 import type { Candidate } from './leftovers.ts';
 
-type Source = Pick<VolumeRecord, 'name' | 'createdAt'>;
 type Identity = { readonly clusterId: string; readonly id: string };
 
 const toHandle = ({ clusterId, id }: Identity) => handleOf(clusterId, id);
@@ -18,8 +17,6 @@ export class Survivors {
   private readonly continued = new Set<string>();
   /** The handles of the volumes that have a restored copy, which may be old. */
   private readonly restored = new Set<string>();
-  /** The followed and the promoted volumes. */
-  private readonly sources: Source[] = [];
 
   private constructor(registry: Registry, clusterId: string) {
     this.registry = registry;
@@ -33,15 +30,14 @@ export class Survivors {
       const { settings } = replica;
       const source = { clusterId: replica.clusterId, id: replica.volumeId };
       // A promoted replica goes with the first backup of its volume.
-      if (replica.state === 'current')
-        survivors.add(settings, [source, settings.restoredFrom, ...(lineage?.predecessors ?? [])]);
+      if (replica.state === 'current') survivors.add([source, settings.restoredFrom, ...(lineage?.predecessors ?? [])]);
     }
     await visitInSlices(registry.sortedRecords(), (record) => {
       const { kind, restoredFrom, restoredState, lineage } = record;
       if (kind !== 'volume' || restoredFrom === undefined || !isListed(record) || isReplaced(record)) return;
       survivors.restored.add(toHandle(restoredFrom));
       // Version 0.6.0 recorded no state, so its volume may be a promoted one.
-      if (restoredState?.isPromoted !== false) survivors.add(record, [restoredFrom, ...(lineage?.predecessors ?? [])]);
+      if (restoredState?.isPromoted !== false) survivors.add([restoredFrom, ...(lineage?.predecessors ?? [])]);
     });
     return survivors;
   }
@@ -61,17 +57,17 @@ export class Survivors {
     return { hasSuccessor, backupKeys: [...sourceKeys.slice(0, 1), ...successorKeys] };
   }
 
-  private ofReplica({ name, createdAt, replica: own, originId }: VolumeRecord) {
+  private ofReplica({ id, labels, replica: own, originId }: VolumeRecord) {
     const replica = own ?? (originId === null ? undefined : this.registry.byId(originId)?.replica);
-    // Once a newer replica has displaced its origin, only its name links a drill to the followed volume.
-    const isSource = (each: Source) => name.startsWith(each.name) && each.createdAt <= createdAt;
-    if (replica === undefined) return { hasSuccessor: this.sources.some(isSource), backupKeys: [] };
-    const source = handleOf(replica.clusterId, replica.volumeId);
-    return { hasSuccessor: this.continued.has(source), backupKeys: [replica.backup, source] };
+    // Once a newer replica has displaced its origin, only its label links a drill to the followed volume.
+    const [labelledId, ...labelled] = labels[DRILL_SOURCE_LABEL]?.split(' ') ?? [];
+    const ofLabel = labelledId === String(id) ? labelled : [];
+    const [source, backup] = replica ? [handleOf(replica.clusterId, replica.volumeId), replica.backup] : ofLabel;
+    if (source === undefined || backup === undefined) return { hasSuccessor: false, backupKeys: [] };
+    return { hasSuccessor: this.continued.has(source), backupKeys: [backup, source] };
   }
 
-  private add(source: Source, identities: readonly (Identity | null)[]): void {
-    this.sources.push(source);
+  private add(identities: readonly (Identity | null)[]): void {
     for (const identity of identities) if (identity !== null) this.continued.add(toHandle(identity));
   }
 }
