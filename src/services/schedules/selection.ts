@@ -39,11 +39,15 @@ export function groupsOf(volumes: readonly VolumeRecord[], groupBy: string | und
   return partsByValue(volumes, groupBy).flat();
 }
 
+/** Returns the volumes whose guests may be captured at several instants. Those copies must displace no earlier one. */
+export function findSplitVolumes(volumes: readonly VolumeRecord[], groupBy: string | undefined): VolumeRecord[] {
+  const isSplit = (parts: VolumeRecord[][]) => parts.length > 1 && parts.some(([first]) => accountOf(first!) === '');
+  return partsByValue(volumes, groupBy).filter(isSplit).flat(2);
+}
+
 /** Returns the error of a run that cannot assign some volumes to their guest's group, or null. */
 export function findSplitGroups(volumes: readonly VolumeRecord[], groupBy: string | undefined) {
-  const apart = partsByValue(volumes, groupBy)
-    .flatMap((parts) => (parts.length > 1 ? parts.flat() : []))
-    .filter((volume) => accountOf(volume) === '');
+  const apart = findSplitVolumes(volumes, groupBy).filter((volume) => accountOf(volume) === '');
   if (apart.length === 0) return null;
   const message =
     `volumes without an account are not captured at the same instant as those of accounts with their value of ` +

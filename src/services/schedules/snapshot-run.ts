@@ -16,7 +16,7 @@ import { takeSyncedSnapshot } from '../volumes/synced-snapshots.ts';
 import { applyRetention } from './retention.ts';
 import { checkSnapshotNames } from './reused-names.ts';
 import type { ScheduledRun } from './run.ts';
-import { groupsOf, refuseOversized, volumesOf } from './selection.ts';
+import { findSplitVolumes, groupsOf, refuseOversized, volumesOf } from './selection.ts';
 
 type Group = readonly VolumeRecord[];
 
@@ -43,7 +43,9 @@ export async function runSnapshots(run: ScheduledRun): Promise<void> {
   });
   const { lostNames, sparedIds } = await checkNames(run);
   run.recordLostNames(lostNames);
+  const split = new Set(findSplitVolumes(volumes, run.schedule.groupBy));
   for (const group of prunable) {
+    if (split.has(group[0]!)) continue;
     await run
       .retry(() => prune(run, group, sparedIds))
       .catch((error: unknown) => {

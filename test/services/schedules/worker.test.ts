@@ -333,6 +333,7 @@ it('captures a disk without an account with the only tenant of its VM, and fails
     warnings: [expect.stringContaining("'vm': 'data'; run")],
     lastRun: { ok: false, succeeded: 4, failures: [{ volume: 'data' }] },
   });
+  expect(await groups()).toContain('anna-root,data');
   await api('labelVolume', { name: 'data', body: { [ACCOUNT_LABEL]: 'anna' } });
   expect((await passTo(3)).lastRun?.ok).toBe(true);
   expect(await groups()).toEqual(['anna-root,data', 'ben-root', 'of-no-tenant']);

@@ -33,6 +33,8 @@ export interface RetentionFacts {
   readonly replacedIds: readonly string[];
   /** The volumes that the schedule covers. */
   readonly coveredIds: readonly string[];
+  /** Those of them that are captured apart from the rest of their guest. They keep all their backups. */
+  readonly splitIds?: readonly string[];
   readonly nameHolders: readonly NameHolder[];
   readonly wallMs: number;
 }
@@ -74,12 +76,14 @@ export function expiredBackups({ backups, damagedIds, isFull, agesMs }: TargetSt
   const needed = new Set([...facts.volumeIds, ...facts.sourceIds]);
   const isNeeded = ({ clusterId, volumeId }: ScheduledBackup) => clusterId === facts.clusterId && needed.has(volumeId);
   const covered = new Set(facts.coveredIds);
+  const split = new Set(facts.splitIds);
   // Either clock may be wrong.
   const isOutdated = (backup: ScheduledBackup) =>
     Math.min(wallMs - dateMsOf(backup, own, wallMs), agesMs.get(backup.id) ?? 0) / DAY_MS >
     (schedule.keepRemovedDays ?? Infinity);
   const expired = historiesOf(own, backups, facts).flatMap(({ volumeId, history, switchIds }) => {
     if (!history.some(isNeeded) && history.every(isOutdated)) return history;
+    if (split.has(volumeId)) return [];
     const byRun = Map.groupBy(history, runOf);
     if (!byRun.has(startedAt) && !(isFull && covered.has(volumeId))) return [];
     // Damaged backups may lack different ranges.

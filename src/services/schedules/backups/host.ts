@@ -16,7 +16,7 @@ import type { BackupProcesses } from '../../backups/processes.ts';
 import { awaitsRestore } from '../incomplete-restore.ts';
 import { holdersAmong } from '../reused-names.ts';
 import { hasSameTarget, scheduleRemoved, targetChanged } from '../run.ts';
-import { volumesOf } from '../selection.ts';
+import { findSplitVolumes, volumesOf } from '../selection.ts';
 import type { RetentionFacts } from './expiry.ts';
 import { BACKUP_WORKER_JOB, type WorkerParent } from './methods.ts';
 
@@ -190,7 +190,8 @@ class HostedWorker {
     const volumeIds = volumes.map(({ id }) => String(id));
     const sourceIds = volumes.flatMap(({ restoredFrom: from }) => (from?.clusterId === clusterId ? from.id : []));
     const replacedIds = volumes.filter(isReplaced).map(({ id }) => String(id));
-    const coveredIds = volumesOf(registry, schedule).map(({ id }) => String(id));
+    const covered = volumesOf(registry, schedule);
+    const coveredIds = covered.map(({ id }) => String(id));
     const adoptedClusterIds = registry.siteRestore?.adoptedClusterIds ?? [];
     return {
       schedule: awaitsRestore(registry, schedule) ? { ...schedule, pruningSuspended: true } : schedule,
@@ -201,6 +202,7 @@ class HostedWorker {
       sourceIds,
       replacedIds,
       coveredIds,
+      splitIds: findSplitVolumes(covered, schedule.groupBy).map(({ id }) => String(id)),
       nameHolders: holdersAmong(volumes, schedule),
       wallMs: clock.wallMs(),
     };

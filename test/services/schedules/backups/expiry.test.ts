@@ -169,3 +169,9 @@ it('keeps the newest synced backup beside later ones whose sync has failed', () 
   const state = { backups, damagedIds: new Set<string>(), isFull: false, agesMs: new Map() };
   expect(expiredBackups(state, FACTS)).toEqual(['a1', 'a3']);
 });
+
+it('prunes nothing of a volume whose group is split', () => {
+  const backups = ['a3', 'b3', 'a4', 'b4', 'a5', 'b5'].map(backupOf);
+  const state = { backups, damagedIds: new Set<string>(), isFull: false, agesMs: new Map() };
+  expect(expiredBackups(state, { ...FACTS, splitIds: ['a'] })).toEqual(['b3']);
+});
