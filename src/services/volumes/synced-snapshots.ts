@@ -23,9 +23,13 @@ import { type ChangeRequest, changeVolume } from './changing.ts';
 const CALL_TIMEOUT_MS = 2000;
 /** How long a node with a mount may fail to respond. It outlasts a restart of its data process. */
 const UNRESPONSIVE_MS = 5000;
+/** How long the snapshots of a node wait for a mount's node that has lost its lease, as during a restart. */
+const RESTART_MS = 10_000;
 const RETRY_MS = 200;
 /** The requests that each node has sent. A simulation has several nodes in one process. */
 const requests = new WeakMap<ClusterAccess, number>();
+/** When each node has first found another one down. All volumes share one wait, so an outage stalls no schedule. */
+const outages = new WeakMap<ClusterAccess, Map<string, { livenessEpoch: number; sinceMs: number }>>();
 
 /** The labels that a snapshot gets after a failed sync, or null. */
 type SyncMark = Record<string, string> | null;
@@ -91,9 +95,15 @@ async function syncAt(
   const startedMs = clock.nowMs();
   let respondedMs = startedMs;
   let isExpected = isMounted;
-  while (registry.node(node)?.alive && clock.nowMs() < respondedMs + UNRESPONSIVE_MS && !signal?.aborted) {
+  while (clock.nowMs() < respondedMs + UNRESPONSIVE_MS && !signal?.aborted) {
     // The node has the same limit, but starts again after a restart.
     if (clock.nowMs() > startedMs + SYNC_LIMIT_MS + CALL_TIMEOUT_MS) return 'timeout';
+    if (!registry.node(node)?.alive) {
+      if (!isExpected || !mayBeRestarting(cluster, node)) break;
+      await pause(clock, RETRY_MS);
+      respondedMs = clock.nowMs();
+      continue;
+    }
     try {
       const status = await cluster.atNode(node, 'syncMounts', request, CALL_TIMEOUT_MS);
       if (status !== 'pending') return status === 'synced' ? null : status;
@@ -108,6 +118,16 @@ async function syncAt(
     }
   }
   return isExpected ? 'unreachable' : null;
+}
+
+function mayBeRestarting(cluster: ClusterAccess, node: string): boolean {
+  const livenessEpoch = cluster.registry.node(node)?.livenessEpoch;
+  if (livenessEpoch === undefined) return false;
+  const known = outages.get(cluster) ?? new Map();
+  outages.set(cluster, known);
+  const nowMs = cluster.clock.nowMs();
+  if (known.get(node)?.livenessEpoch !== livenessEpoch) known.set(node, { livenessEpoch, sinceMs: nowMs });
+  return nowMs < known.get(node).sinceMs + RESTART_MS;
 }
 
 /** The result has the mark even if the registry could not record it, so that the response reports the failure. */

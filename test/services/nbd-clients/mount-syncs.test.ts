@@ -22,7 +22,14 @@ const hold = { mode: 'exclusive', holders: [{ node: 'n2' }] };
 function setUp() {
   const clock = new ManualClock();
   const devices = new Map<number, WritingDevice>();
-  const node = { alive: true, level: 8, calls: 0, lostMs: null as number | null, error: null as Error | null };
+  const node = {
+    alive: true,
+    livenessEpoch: 1,
+    level: 8,
+    calls: 0,
+    lostMs: null as number | null,
+    error: null as Error | null,
+  };
   const syncs = new MountSyncs({
     clock,
     isReady: () => true,
@@ -169,10 +176,25 @@ it('reports a helper or a node of version 0.7.0, but only for a mount', async ()
   expect([await resultAfter(0, 1), await resultAfter(0, 1, {})]).toEqual(['unsupported n2', 'synced']);
 });
 
-it('reports an unresponsive node, and does not wait for one without a lease', async () => {
+it('reports an unresponsive node, and waits only once for one without a lease', async () => {
   const { node, resultAfter } = setUp();
   node.error = new ArchipelagoError('timeout', 'no response');
   expect(await resultAfter(5200, 1)).toBe('unreachable n2');
   node.alive = false;
+  expect(await resultAfter(10_400, 1)).toBe('unreachable n2');
   expect(await resultAfter(0, 1)).toBe('unreachable n2');
+});
+
+it('waits for a node that has lost its lease in a restart', async () => {
+  const { node, connect, register, pass, start } = setUp();
+  node.alive = false;
+  const request = start(1);
+  await pass(8000);
+  node.alive = true;
+  connect(1);
+  const agent = register(1);
+  await pass(1000);
+  agent.done(true);
+  await pass(STEP_MS);
+  expect(request.result).toBe('synced');
 });
