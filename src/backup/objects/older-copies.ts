@@ -126,10 +126,13 @@ export class OlderCopies {
       return [];
     }
     const { proof } = verdict;
-    if (proof.kind === 'accepted-loss') this.changed.add(present, `its older data is given up: ${proof.reason}`);
+    const loss = proof.kind === 'accepted-loss' ? `its older data is given up: ${proof.reason}` : null;
     if (present.versions[0]!.isMarker) this.hidden.add(sortKeyOf(present));
-    if (dryRun) this.changed.add(present, `it is ${subject}, and would be ${verb}d`);
-    else if (surplusOf(match).length > 0 || versionsIn(rows)[0]?.isMarker) this.withDeletions.add(present.account);
+    // A name has only one message.
+    if (dryRun) this.changed.add(present, `it is ${subject}, and would be ${verb}d${loss ? `; ${loss}` : ''}`);
+    else if (loss) this.changed.add(present, loss);
+    if (!dryRun && (surplusOf(match).length > 0 || versionsIn(rows)[0]?.isMarker))
+      this.withDeletions.add(present.account);
     return replacing(match);
   }
 

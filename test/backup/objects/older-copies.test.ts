@@ -104,6 +104,8 @@ it.each([false, true])(
       expect(conflicts.first).toMatchObject(paths.map((path) => ({ path: `/${path}`, problem })));
       expect(await read()).toEqual(older);
     }
+    const plan = await restore(fresh, backup, true, true, true, { findMissing, acceptLoss: true });
+    expect(JSON.stringify(plan.changed)).toMatch(/would be deleted; its older data is given up/);
     const { conflicts, changed } = await restore(fresh, backup, true, true, false, { findMissing, acceptLoss: true });
     expect([conflicts.count, JSON.stringify(changed)]).toEqual([0, expect.stringContaining('is given up')]);
     expect(await read()).toEqual([null, newer]);
