@@ -68,6 +68,8 @@ it('executes the plans for volumes, and deletes no last copy', { timeout: TIMEOU
   );
 });
 
+it('spares a replica whose volume was promoted from an earlier backup', () => runVolumeHistory(1829, {}));
+
 it('executes the plans for objects, and deletes no last copy', { timeout: TIMEOUT_MS }, async () => {
   const tally = await runHistories(runObjectHistory, OBJECT_HISTORIES);
   expect(Object.values(tally).filter((count) => count > 0)).toHaveLength(3);

@@ -8,13 +8,16 @@ import type { Candidate } from './leftovers.ts';
 
 type Identity = { readonly clusterId: string; readonly id: string };
 
+/** A backup of a volume. `snapshotId` orders those of one volume, and may be unknown. */
+type Point = Identity & { readonly backup: string; readonly snapshotId?: string | number | null };
+
 const toHandle = ({ clusterId, id }: Identity) => handleOf(clusterId, id);
 
 export class Survivors {
   private readonly registry: Registry;
   private readonly clusterId: string;
-  /** The handles of the volumes that a followed replica or a promoted volume continues. */
-  private readonly continued = new Set<string>();
+  /** By handle, the backups that a followed replica or a promoted volume continues. */
+  private readonly continued = new Map<string, Point[]>();
   /** The handles of the volumes that have a restored copy, which may be old. */
   private readonly restored = new Set<string>();
 
@@ -27,8 +30,8 @@ export class Survivors {
     const survivors = new Survivors(registry, clusterId);
     const { standby } = registry;
     for (const { replica, lineage } of standby === null ? [] : replicasOf(registry.replicas(), standby)) {
-      const { settings } = replica;
-      const source = { clusterId: replica.clusterId, id: replica.volumeId };
+      const { settings, clusterId, volumeId: id, backup, snapshotId } = replica;
+      const source = { clusterId, id, backup, snapshotId };
       // A promoted replica goes with the first backup of its volume.
       if (replica.state === 'current') survivors.add([source, settings.restoredFrom, ...(lineage?.predecessors ?? [])]);
     }
@@ -64,10 +67,15 @@ export class Survivors {
     const ofLabel = labelledId === String(id) ? labelled : [];
     const [source, backup] = replica ? [handleOf(replica.clusterId, replica.volumeId), replica.backup] : ofLabel;
     if (source === undefined || backup === undefined) return { hasSuccessor: false, backupKeys: [] };
-    return { hasSuccessor: this.continued.has(source), backupKeys: [backup, source] };
+    // A volume that was promoted from an earlier backup lacks the writes of this replica.
+    const isAsNew = (point: Point) =>
+      replica === undefined || point.backup === backup || Number(point.snapshotId ?? -1) >= replica.snapshotId;
+    return { hasSuccessor: this.continued.get(source)?.some(isAsNew) ?? false, backupKeys: [backup, source] };
   }
 
-  private add(identities: readonly (Identity | null)[]): void {
-    for (const identity of identities) if (identity !== null) this.continued.add(toHandle(identity));
+  private add(points: readonly (Point | null)[]): void {
+    for (const point of points) {
+      if (point !== null) this.continued.set(toHandle(point), [...(this.continued.get(toHandle(point)) ?? []), point]);
+    }
   }
 }
