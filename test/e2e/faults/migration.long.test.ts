@@ -77,6 +77,7 @@ daemonTest('writers at all three nodes see every migration as a pause', async ()
   const third = 8 << 20;
   const sequence = { next: 1 };
   await cluster.json('volume', 'create', 'disk', '--size', String(3 * third), '--block-size', '256K');
+  await cluster.setWriters('disk', 'many');
   await cluster.migrate('disk', 'n1');
   const writers = await Promise.all(
     cluster.names.map((node, place) => {

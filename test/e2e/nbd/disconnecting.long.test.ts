@@ -65,7 +65,7 @@ daemonTest('writes queued at a paused node are dropped once their client is disc
   expect(await cluster.json('volume', 'disconnect', 'disk')).toEqual({
     name: 'disk',
     disconnected: 1,
-    clients: attached,
+    clients: attached.map(({ node, address }) => expect.objectContaining({ node, address })),
   });
   await expect(last.read(0, BLOCK_BYTES)).rejects.toThrow();
 });

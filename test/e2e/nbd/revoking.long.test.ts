@@ -24,6 +24,7 @@ requireTools(['openssl'])('a node with a stale registry', () => {
     const { request } = cluster.admin('n2');
     const attach = async (name: string, owner: string) => {
       await request('createVolume', { body: { name, size: 1 << 20 } });
+      await cluster.setWriters(name, 'many');
       await request('grantAccess', { name, body: { client } });
       // This guest keeps the volume at its owner.
       const guest = await NbdClient.connect(cluster.uri(name, owner));
