@@ -29,14 +29,12 @@ export const releaseLabelOf = ({ scheduleId }: Schedule) => RELEASED_LABEL + sch
 export function holdersAmong(records: readonly VolumeRecord[], schedule: Schedule): NameHolder[] {
   const key = releaseLabelOf(schedule);
   const isInService = (record: VolumeRecord) => covers({ labels: {}, all: true }, record) && !isReplaced(record);
-  return records
-    .filter(isInService)
-    .map((record) => ({
-      id: String(record.id),
-      name: record.name,
-      isCovered: covers(schedule, record),
-      isReleased: record.labels[key] === record.name,
-    }));
+  return records.filter(isInService).map((record) => ({
+    id: String(record.id),
+    name: record.name,
+    isCovered: covers(schedule, record),
+    isReleased: record.labels[key] === record.name,
+  }));
 }
 
 /** `copies` are the schedule's, oldest first. */

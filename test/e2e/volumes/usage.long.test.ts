@@ -177,16 +177,20 @@ describe('volume du', { timeout: 240_000 }, () => {
     await expectRemovalFrees('last', 8 * MIB);
   });
 
-  it('counts the snapshot of an export and the volume of an unfinished import', async () => {
+  it('counts the snapshot of an export with its volume, and the volume of an unfinished import', async () => {
     await create('exported');
     await fill('exported', 0, 4 * MIB);
     const exporting = await client.open('beginExport', { body: { volume: 'exported', name: 'temporary' } });
-    await expectRemovalFrees('exported', 0);
+    const withSnapshot = await usageOf('exported');
     const end = (stream: { close(): void }, name: string) => {
       stream.close();
       return eventually(`${name} is gone`, async () => !(await api('volumeUsage')).some((view) => view.name === name));
     };
-    await expectFreed(await usageOf('temporary'), 4 * MIB, () => end(exporting, 'temporary'));
+    await expectFreed(withSnapshot, 4 * MIB, async () => {
+      await remove('exported');
+      expect((await usageOf('temporary')).exclusiveBytes! / MIB).toBeCloseTo(4, 1);
+      await end(exporting, 'temporary');
+    });
 
     const importing = await client.open('beginImport', { body: { name: 'imported', size: 8 * MIB } });
     const volume = await NbdClient.connect(importing.value.uri);
