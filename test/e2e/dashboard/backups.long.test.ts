@@ -90,6 +90,7 @@ requireTools(['chromium'])('the Schedules and Backups pages', () => {
     await cluster.json('node', 'recover', '--config', join(cluster.directory, 'n1/node.toml'), '--i-accept-loss');
     await cluster.up();
     await cluster.json('gc', 'adopt');
+    await cluster.json('backup', 'confirm');
     await cluster.json('schedule', 'resume', 'nightly');
 
     const page = await openDashboard(browser(), cluster, { route: '#/schedules' });

@@ -54,6 +54,8 @@ daemonTest('every option can be set, survives a recovery, and can be cleared', a
   const numbers = { keepRemovedDays: 14, parallel: 3, bytesPerSecond: 3 << 29, chunkBytes: 65_536, verifyDays: 0 };
   expect(await info()).toMatchObject({ ...numbers, all: true, groupBy: 'vm', keep: null, target, paused: true });
   expect(await schedule('info s')).toContain('until `schedule update --keep-daily 7 --keep-weekly 4 --keep-monthly 6`');
+  expect(await schedule('resume s')).toContain('backup confirm');
+  await cluster.json('backup', 'confirm');
   expect(await schedule('resume s')).toContain('T02:30:00+09:00');
   await schedule('pause s');
   await schedule('update s --label a=b --cron @yearly --keep 1', ...Object.keys(options).map((name) => `--no-${name}`));
@@ -82,15 +84,21 @@ daemonTest('a schedule prunes a target that has moved, and leaves a replaced one
   expect(await schedule('update s --to', other)).toContain('backup init');
 });
 
-daemonTest('a schedule warns of a disk that lacks the account of its VM', async () => {
+daemonTest('a schedule fails for a disk that may belong to the VM of either of two accounts', async () => {
   const cluster = await startCluster({ nodes: 1 });
   const schedule = scheduleCli(cluster);
   const account = 'archipelago/account';
-  const volumes = { root: { vm: 'web', [account]: 'anna' }, data: { vm: 'web' } };
+  const volumes = {
+    root: { vm: 'web', [account]: 'anna' },
+    other: { vm: 'web', [account]: 'ben' },
+    data: { vm: 'web' },
+  };
   for (const [name, labels] of Object.entries(volumes))
     await cluster.admin('n1').request('createVolume', { body: { name, size: 4096, labels } });
-  for (const line of ['create s --all --group-by vm --cron @yearly --keep 1', 'update s --keep 2', 'run s', 'info s'])
-    expect(await schedule(line)).toMatch(/warning: .* 'vm': 'data'; run `archipelago volume label/);
+  for (const line of ['create s --all --group-by vm --cron @yearly --keep 1', 'update s --keep 2', 'info s'])
+    expect(await schedule(line)).toMatch(/warning: runs fail, .* 'vm': 'data'; run `archipelago volume label/);
+  expect(await schedule('run s')).toMatch(/error: .* 'vm': 'data'/s);
   await cluster.json('volume', 'label', 'data', `${account}=anna`);
+  expect(await schedule('run s')).not.toContain('error');
   expect(await schedule('info s')).not.toContain('warning');
 });

@@ -45,6 +45,8 @@ export const STORE_FAULTS: readonly Fault[] = [
         await free();
         await written.finally(() => device.close());
         await cluster.json('volume', 'rm', 'mapped', '--permanent');
+        // The removal starts a cycle, which the next fault would fail.
+        await cluster.json('gc', 'run');
       };
     },
   },
