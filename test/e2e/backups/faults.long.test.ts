@@ -58,6 +58,7 @@ daemonTest('continues after a recovery, and shares the target with a new cluster
   await cluster.json('cluster', 'restore', '--config', node.config);
   await node.start();
   await node.json('gc', 'adopt');
+  await node.json('backup', 'confirm');
   const after = backupsAt(node.admin, before.path);
   await after.write('disk', 5 * MIB, MIB);
   expect((await after.roundTrip('disk')).transferredBytes).toBeLessThan(1.1 * MIB);
