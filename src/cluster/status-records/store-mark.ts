@@ -9,7 +9,7 @@ import { constants, readFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { crc32, pathExists } from '../../base/index.ts';
+import { ArchipelagoError, crc32, pathExists } from '../../base/index.ts';
 import type { StatusRecord } from './status-record.ts';
 
 const FORMAT_VERSION = 1;
@@ -55,8 +55,8 @@ export interface StoreMarkFile {
 
 export function storeMarkFile(raftDirectory: string): StoreMarkFile {
   const path = join(raftDirectory, 'store-mark');
-  // Only a start creates the file. Later, the path may lead to another directory.
-  let createFlag = constants.O_CREAT;
+  // Only a start creates the file. Later, the path may lead to another directory, even to a copy of this one.
+  let inode: bigint | null = null;
   return {
     read() {
       if (!pathExists(path)) return null;
@@ -66,9 +66,11 @@ export function storeMarkFile(raftDirectory: string): StoreMarkFile {
     },
     async write(mark) {
       const json = JSON.stringify({ formatVersion: FORMAT_VERSION, ...mark });
-      const file = await open(path, constants.O_WRONLY | createFlag, 0o600);
-      createFlag = 0;
+      const file = await open(path, constants.O_WRONLY | (inode === null ? constants.O_CREAT : 0), 0o600);
       try {
+        const { ino } = await file.stat({ bigint: true });
+        inode ??= ino;
+        if (ino !== inode) throw new ArchipelagoError('unavailable', `${path} was replaced by another file`);
         await file.write(`${json}\n${crc32(json)}\n`.padEnd(FILE_BYTES, '\n'), 0);
         await file.datasync();
       } finally {
