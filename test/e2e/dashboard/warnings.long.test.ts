@@ -98,7 +98,8 @@ requireTools(['chromium'])('a warning in the dashboard', () => {
   });
 
   daemonTest('is in the details of a schedule that splits a group', async () => {
-    const volumes = { root: { vm: 'web', 'archipelago/account': 'demo' }, data: { vm: 'web' } };
+    const ownedBy = (account: string) => ({ vm: 'web', 'archipelago/account': account });
+    const volumes = { root: ownedBy('demo'), foreign: ownedBy('other'), data: { vm: 'web' } };
     for (const [name, labels] of Object.entries(volumes))
       await admin().request('createVolume', { body: { name, size: 4096, labels } });
     await cluster().json(...'schedule create vms --all --group-by vm --cron @yearly --keep 1'.split(' '));
