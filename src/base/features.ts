@@ -32,6 +32,18 @@ export const FEATURES = {
   contentRoots: 8,
   /** Every node syncs its mounts before a snapshot. */
   mountSync: 8,
+  /** The object index gives existing content a new reader only for a request that grants access. */
+  unaskedReaders: 8,
+  /** A revocation ends the access everywhere below its path, and a folder's share ends with the folder. */
+  completeRevocations: 8,
+  /** The object index lists all readers of a path. */
+  readerLists: 8,
+  /** A share with an account reaches only that account's admins. */
+  adminShares: 8,
+  /** A new account, member or group inherits nothing from an earlier holder of its name. */
+  reservedNames: 8,
+  /** Deleted objects follow a renamed folder, and segments follow the versions and the trash of their bucket. */
+  trashFollowsNames: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;
