@@ -72,6 +72,7 @@ export class OwnedIndex {
       table: space.table,
       admit: space.admit,
       limits: context.limits,
+      level: () => context.level?.() ?? 0,
       log,
       clock,
       epoch,

@@ -4,7 +4,7 @@
  * GC relies on one rule, which is asserted here: an entry may refer to a block only if the block's generation is open,
  * or if an entry that this very step has read refers to it. A block that has become unreachable thus stays unreachable.
  */
-import { assert, type Generation } from '../../base/index.ts';
+import { assert, type Feature, type Generation, supports } from '../../base/index.ts';
 import { type BlockRun, type ByteString, type Decision, type TableEntry, toByteString } from '../../mapper/index.ts';
 import { AccountOverload } from '../account-overload.ts';
 import type { Attempt, Refusal } from '../calls.ts';
@@ -23,7 +23,12 @@ export interface StepOptions {
   /** The epoch of this ownership. */
   readonly epoch: number;
   readonly limits?: AccountLimits | undefined;
+  /** The cluster's feature level, which may lag. Without it, all features are enabled. */
+  readonly level?: (() => number) | undefined;
 }
+
+export const isEnabled = ({ level }: Pick<StepOptions, 'level'>, feature: Feature): boolean =>
+  level === undefined || supports(level(), feature);
 
 /** Ends one run of a step. */
 class KeysNeeded extends Error {
@@ -59,6 +64,7 @@ export class Step {
   readonly isOpen: StepOptions['isOpen'];
   readonly epoch: number;
   private readonly admit: StepOptions['admit'];
+  private readonly level: number | undefined;
   private readonly read = new Map<ByteString, TableEntry | null>();
   private readonly written = new Map<ByteString, { readonly key: Uint8Array; readonly entry: TableEntry | null }>();
   private readonly checks: { readonly refused: Refusal; readonly applies: () => boolean }[] = [];
@@ -67,7 +73,7 @@ export class Step {
   private newDataBytes: number | null = null;
 
   constructor(
-    { isOpen, admit, limits = DEFAULT_ACCOUNT_LIMITS, epoch }: StepOptions,
+    { isOpen, admit, limits = DEFAULT_ACCOUNT_LIMITS, epoch, level }: StepOptions,
     keys: readonly Uint8Array[],
     found: readonly (TableEntry | null)[],
     samples?: Samples,
@@ -77,7 +83,12 @@ export class Step {
     this.limits = limits;
     this.epoch = epoch;
     this.admit = admit;
+    this.level = level?.();
     for (const [place, key] of keys.entries()) this.read.set(toByteString(key), found[place] ?? null);
+  }
+
+  supports(feature: Feature): boolean {
+    return this.level === undefined || supports(this.level, feature);
   }
 
   /** Returns an entry, with this step's own changes. If the key was not loaded, the step starts again with it. */

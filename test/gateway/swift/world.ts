@@ -84,6 +84,8 @@ export interface WorldParts {
   readonly uploadBytes: number;
   readonly damage: DamageRecord;
   readonly limits: ObjectServiceOptions['limits'];
+  /** The feature level. By default, all features are enabled. */
+  readonly level: () => number;
 }
 
 let lastGeneration = 0;
@@ -98,7 +100,8 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     names = { take: async () => ++lastGeneration as Generation, release: () => undefined },
     isOpen = () => true,
   } = parts;
-  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, limits: parts.limits });
+  const { limits, level } = parts;
+  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots, limits, level });
   const data = new ObjectData({
     blockStore,
     index: objects,
