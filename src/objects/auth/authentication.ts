@@ -1,6 +1,6 @@
 /** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token or signature. */
 import { createHash, randomBytes } from 'node:crypto';
-import { BoundedMap, type Clock, DEFAULT_KEY } from '../../base/index.ts';
+import { BoundedMap, type Clock, DEFAULT_KEY, supports } from '../../base/index.ts';
 import { isSignedOut, type SessionRecord, type User } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
 import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
@@ -35,6 +35,8 @@ export interface UserSecrets {
   readonly s3Secret?: string | null;
   /** The cluster's id and incarnation. Sessions end when it changes, because a recovery may have lost sign-outs. */
   readonly history?: string;
+  /** The cluster's feature level. Without it, all features are enabled. */
+  readonly level?: number;
 }
 
 export interface UserDirectory {
@@ -201,7 +203,7 @@ export class Authentication {
     const found = parsed && (await this.users.user(parsed.account, parsed.name));
     const key = found && this.validKey(found.user, parsed?.keyName);
     if (!found?.s3Secret || !key) return null;
-    return { ...s3KeysOf(found.s3Secret, found.user, key), identity: identityFor(found.user, key) };
+    return { ...s3KeysOf(found.s3Secret, found.user, key), identity: identityAtLevel(found, key) };
   }
 
   /** Whether the account has an active user. A removal or a suspension is noticed within `REVOCATION_MS`. */
@@ -244,14 +246,19 @@ export class Authentication {
     const hasThatKey = keySign === keySignOf(found, key, sessionId);
     const record = sessionId === undefined ? null : { key: key.name, id: sessionId, issuedAtMs };
     if (record !== null && isSignedOut(found.user, record)) return null;
-    return hasThatKey ? { identity: identityFor(found.user, key), record, expiresAtMs } : null;
+    return hasThatKey ? { identity: identityAtLevel(found, key), record, expiresAtMs } : null;
   }
 
   /** Returns the current rights of a user who is not the client, or null if the user was removed. */
   async identityOf(account: string, user: string): Promise<Identity | null> {
     const found = await this.users.user(account, user);
-    return found && identityFor(found.user);
+    return found && identityAtLevel(found);
   }
+}
+
+function identityAtLevel({ user, level = Number.POSITIVE_INFINITY }: UserSecrets, key?: UserKey): Identity {
+  const identity = identityFor(user, key);
+  return identity.isMember && supports(level, 'adminShares') ? { ...identity, needsOwnShare: true } : identity;
 }
 
 const isStale = ({ staleAtMs }: Session, clock: Clock) => staleAtMs !== undefined && staleAtMs <= clock.nowMs();

@@ -29,6 +29,8 @@ export interface Identity {
   readonly isOperator: boolean;
   /** A member has only the rights that container ACLs grant. */
   readonly isMember: boolean;
+  /** A share or group that names the whole account does not include this user. Set for a member from level 8 on. */
+  readonly needsOwnShare?: true;
   /** Any account admin could have chosen this name. */
   readonly addedByTenant?: true;
   /** The credential is a Keystone token. It is none of the user's keys, and must not obtain one. */

@@ -29,6 +29,7 @@ import {
 import { isRestricted, keyAllows } from '../policy/restrictions.ts';
 import { requestCalls } from '../request-calls.ts';
 import type { SharingChange } from '../sharing/calls.ts';
+import { readerOf } from '../sharing/grants.ts';
 import { hasPolicy, isKnownToHavePolicy, rememberPolicy, withPolicy } from './policy-lookups.ts';
 import { countAnonymousRequest, countRequest } from './rate-limit.ts';
 import type { RequestTrace } from './trace.ts';
@@ -197,7 +198,7 @@ async function lookUp(request: Request): Promise<Lookup> {
   const { identity } = principal;
   const mayBeShared = identity !== null && (container === null ? found.account : found.container?.hasShares);
   if (mayBeShared && !hasOwnerRole(request))
-    found = await core.index.lookShared({ ...resource, reader: { account: identity.account, user: identity.user } });
+    found = await core.index.lookShared({ ...resource, reader: readerOf(identity) });
   // An owner must be able to replace a policy that cannot be read.
   if (!hasPolicy(found) || (managesPolicy(permission) && isOwner(request))) return found;
   const guarded = await withPolicy(core.index, resource, found);

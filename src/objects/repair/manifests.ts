@@ -153,7 +153,8 @@ function identityOf(writer: string, role: UserRoles[string] | undefined, hasRole
   const [account = '', user = ''] = writer.split(':');
   const isOperator = hasRole && role === 'operator';
   const isMember = !isOperator && !(hasRole && role === 'owner');
-  return { account, user, keyId: '', isOperator, isMember, ...(role === 'tenant-member' && { addedByTenant: true }) };
+  const roles = { isOperator, isMember, ...(isMember && { needsOwnShare: true as const }) };
+  return { account, user, keyId: '', ...roles, ...(role === 'tenant-member' && { addedByTenant: true }) };
 }
 
 /** Returns null if the container's policy is lost. */

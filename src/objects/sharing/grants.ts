@@ -21,7 +21,7 @@ export const SHARING_LIMITS = {
 /** A group is account metadata with this prefix. Version 0.3.0 stored only names that begin with `x-account-meta-`. */
 export const GROUP_HEADER = 'x-account-group-';
 
-/** An audience is `ACCOUNT`, `ACCOUNT:USER`, `@GROUP` for a group of the sharing account, or one of these. */
+/** An audience is `ACCOUNT` for its admins, `ACCOUNT:USER`, `@GROUP` for a group of the sharer, or one of these. */
 export const EVERY_USER = '*';
 const NO_USER = '.none';
 
@@ -33,7 +33,11 @@ const ONE_NAME = new RegExp(`^${NAME}$`);
 export const isName = (text: string): boolean => ONE_NAME.test(text);
 
 export type Access = 'read' | 'write';
-export type Reader = Pick<Identity, 'account' | 'user'>;
+export type Reader = Pick<Identity, 'account' | 'user' | 'needsOwnShare'>;
+
+/** Returns the part of an identity that the index needs. */
+export const readerOf = ({ account, user, needsOwnShare }: Reader): Reader =>
+  needsOwnShare ? { account, user, needsOwnShare } : { account, user };
 
 export interface RequestedGrant {
   readonly access: Access;
@@ -114,14 +118,14 @@ export function exceedsGroupLimits(headers: Headers): boolean {
 }
 
 /** Returns the audiences of a group's members. */
-const membersOf = (members: string): string[] => listOf(members, ',').map(audienceOf);
+export const membersOf = (members: string): string[] => listOf(members, ',').map(audienceOf);
 
 export const allMembersOf = (headers: Headers): Set<string> =>
   new Set(groupsOf(headers).flatMap(([, members]) => membersOf(members)));
 
 /** Returns every audience that includes the reader. `ownerHeaders` is the metadata of the sharing account. */
-export function audiencesOf({ account, user }: Reader, ownerHeaders: Headers): string[] {
-  const own = [account, `${account}:${user}`];
+export function audiencesOf({ account, user, needsOwnShare }: Reader, ownerHeaders: Headers): string[] {
+  const own = needsOwnShare ? [`${account}:${user}`] : [account, `${account}:${user}`];
   const groups = groupsOf(ownerHeaders).filter(([, members]) => membersOf(members).some((each) => own.includes(each)));
   return [EVERY_USER, ...own, ...groups.map(([header]) => `@${header.slice(GROUP_HEADER.length)}`)];
 }

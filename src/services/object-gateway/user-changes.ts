@@ -10,7 +10,8 @@ export class UserChangeLog {
   /** The revision before the first entry of `accounts`. Each entry adds one. */
   private start = 0;
   private accounts: string[] = [];
-  private secrets = '';
+  /** What all lookups depend on. */
+  private common = '';
 
   constructor(registry: Registry) {
     this.registry = registry;
@@ -22,9 +23,10 @@ export class UserChangeLog {
 
   /** Must follow a read barrier. */
   since(revision: number | null): UserChanges {
-    const secrets = `${this.registry.tokenSecret} ${this.registry.s3Secret}`;
-    if (secrets !== this.secrets) this.changeAll();
-    this.secrets = secrets;
+    const { tokenSecret, s3Secret, level } = this.registry;
+    const common = `${tokenSecret} ${s3Secret} ${level}`;
+    if (common !== this.common) this.changeAll();
+    this.common = common;
     const { start, accounts } = this;
     const isKnown = revision !== null && revision >= start;
     return { revision: start + accounts.length, accounts: isKnown ? accounts.slice(revision - start) : null };

@@ -3,10 +3,10 @@ import { isAccountOpen, isBlocked, type Registry, withoutCredentials } from '../
 
 export function lookUpUser(registry: Registry, account: string, name: string) {
   const stored = registry.user(account, name);
-  const { tokenSecret, s3Secret } = registry;
+  const { tokenSecret, s3Secret, level } = registry;
   if (stored === null || tokenSecret === null) return null;
   const user = isBlocked(stored, () => registry.usersOf(account)) ? withoutCredentials(stored) : stored;
-  return { user, tokenSecret, s3Secret };
+  return { user, tokenSecret, s3Secret, level };
 }
 
 export const hasActiveUsers = (registry: Registry, account: string, forTemporaryUrl?: boolean): boolean =>
