@@ -144,6 +144,17 @@ export { type Pin, pinnedPath, pinOf, withUnpinnedPaths } from './pinned-path.ts
 export { Prng } from './prng.ts';
 export { processExists } from './process-exists.ts';
 export { type ChunkRead, readAhead } from './read-ahead.ts';
+export {
+  includesParty,
+  type ListedReader,
+  type OpenPath,
+  type OpenPathPage,
+  type Party,
+  type ReaderLimit,
+  type ReaderList,
+  type ReaderRight,
+  readersBeyond,
+} from './reader-lists.ts';
 export { refuseReplaced, replacedError } from './replaced.ts';
 export { Semaphore } from './semaphore.ts';
 export { MAX_TRUST_FILE_BYTES, readSmallFile, readSmallInput } from './small-input.ts';

@@ -3,6 +3,17 @@ export { batchesOf, forEachBounded, SerialQueue } from './concurrency.ts';
 export { ArchipelagoError, type ErrorCode } from './errors.ts';
 export { formatLabel, isPadded, matchesSelector, quotePadded } from './padding.ts';
 export { type FoundPerson, isAddress, PEOPLE_LIMITS, type PersonLabel, SHARING_NAME } from './people.ts';
+export {
+  includesParty,
+  type ListedReader,
+  type OpenPath,
+  type OpenPathPage,
+  type Party,
+  type ReaderLimit,
+  type ReaderList,
+  type ReaderRight,
+  readersBeyond,
+} from './reader-lists.ts';
 export { Semaphore } from './semaphore.ts';
 export { abbreviate, plural, withoutTrailingSlashes } from './text.ts';
 export type {

@@ -9,10 +9,10 @@ import { keyAllows } from './restrictions.ts';
 
 const isOnTag = ({ key }: Condition): boolean => key.startsWith(TAG_KEY);
 
-const matchesAll = ({ patterns, resources }: Statement, path: string): boolean =>
+export const matchesAll = ({ patterns, resources }: Statement, path: string): boolean =>
   patterns.some((pattern, place) => pattern.endsWith('*') && resources[place]!(path));
 
-function matchesSome({ patterns }: Statement, path: string): boolean {
+export function matchesSome({ patterns }: Statement, path: string): boolean {
   const given = [...path];
   return patterns.some((pattern) => {
     const start = [...pattern.split('*', 1)[0]!];
