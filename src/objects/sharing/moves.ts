@@ -1,4 +1,5 @@
-/** The parts of index calls with which a move carries shares and links. */
+/** The parts of index calls with which a move carries shares and links, and a copy keeps its content hidden. */
+import type { ObjectKey } from '../core/keys.ts';
 import type { PolicyChange } from './exposure.ts';
 import { admitsUsers, EVERY_USER } from './grants.ts';
 import type { SharedPath } from './paths.ts';
@@ -35,6 +36,16 @@ export interface AccessKeeping extends PolicyChange {
   /** Null for a mover who manages no shares. Such a move carries nothing. */
   readonly rights: SharingRights | null;
   readonly allowsExposure: boolean;
+}
+
+/** The source of a copy or a move. The step that stores the result keeps hidden content from new readers. */
+export interface CopyOrigin extends ObjectKey {
+  /** The default is the current object. */
+  readonly version?: number;
+  /** In a bucket with shares: the file's first upload id. If that file has left the name, so may have its share. */
+  readonly file?: string;
+  /** The client manages the shares of the destination. Otherwise the step refuses instead of hiding the result. */
+  readonly mayHide: boolean;
 }
 
 /** The name has no final slash, and is empty for a whole container. */
