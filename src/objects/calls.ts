@@ -43,7 +43,7 @@ import {
   type SharingState,
 } from './sharing/calls.ts';
 import type { Reader } from './sharing/grants.ts';
-import type { AccessKeeping, MoveRefusal } from './sharing/moves.ts';
+import type { AccessKeeping, CopyOrigin, MoveRefusal } from './sharing/moves.ts';
 import { REPEATABLE_TRASH_CALLS, type TrashCalls } from './trash/calls.ts';
 
 /** The reason why the owner changed nothing. */
@@ -142,10 +142,12 @@ export interface Commit extends ObjectKey {
   readonly inPlace?: InPlaceCopy;
   /** The source of a move, which the same step removes. It must be unchanged. */
   readonly moved?: ObjectKey & Pick<ObjectRecord, 'upload' | 'modifiedAtMs'> & { readonly access?: AccessKeeping };
+  /** Present for a copy or a move, unless the client has allowed an exposure. Needs `unaskedReaders`. */
+  readonly origin?: CopyOrigin;
   /** See `ObjectRecord.writer`. */
   readonly writer?: string;
-  /** Only a share lets `writer` write here, and it must still do so. */
-  readonly needsShare?: true;
+  /** Only a share lets `writer` write here, and it must still do so. `own` stands for `Identity.needsOwnShare`. */
+  readonly needsShare?: true | 'own';
   /** The revision of the container's policy when the request was authorized. Absent for no policy. */
   readonly policyRevision?: string;
   /** It takes effect together with the object. */

@@ -9,6 +9,7 @@ import { type XmlTree, xmlResponse } from './xml-output.ts';
 const CODES = {
   AccessDenied: [403, 'Access to this resource is denied.'],
   AccessForbidden: [403, 'The CORS rules of the bucket do not allow this origin, method or header.'],
+  AmbiguousBucketName: [409, 'Several other accounts have a bucket with this name.'],
   AuthorizationHeaderMalformed: [400, 'The Authorization header is malformed.'],
   AuthorizationQueryParametersError: [400, 'The parameters of the presigned URL are malformed.'],
   BadDigest: [400, 'The Content-MD5 of the request does not match its body.'],
@@ -109,6 +110,15 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
   'lock-on-manifest': ['InvalidRequest', 'A Swift large object cannot be locked. Copy it, and lock the copy.'],
   locked: ['AccessDenied', 'Object lock protects this version with a retention or a legal hold.'],
   'md5-mismatch': ['BadDigest'],
+  'move-exposes': [
+    'AccessDenied',
+    'A share hides the source, and the request would open it to more readers. ' +
+      'Choose another destination, or use `archipelago objects cp --expose`.',
+  ],
+  'sharing-limit': [
+    'InvalidRequest',
+    'The bucket has reached its limit of shared paths, and one more would be needed to keep the object hidden.',
+  ],
   'name-taken': ['BucketAlreadyExists'],
   'no-container': ['NoSuchBucket'],
   'no-lock': ['InvalidRequest', 'The bucket does not have object lock. Enable it first.'],

@@ -35,7 +35,10 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'too-many-segments': [400, 'One request deletes at most 10000 segments. Delete the nested manifests first.'],
   'manifest-account': [400, 'A large object cannot be moved to another account. Copy it, then delete it.'],
   'other-policy': [409, 'The bucket policy does not protect the target as it protects the source.'],
-  'move-exposes': [409, 'The move would open a hidden object to more readers.'],
+  'move-exposes': [
+    409,
+    'The new name would open a hidden object to more readers. Send X-Allow-Exposure: true to confirm that.',
+  ],
   'move-occupied': [409, 'Its share or link would also apply to the objects that the destination already has.'],
   'move-conflict': [409, 'Its share or link cannot move: the destination has another one, or cannot have one.'],
   'move-denied': [409, 'The policy of the destination forbids its share or link. Revoke that first.'],

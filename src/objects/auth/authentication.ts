@@ -1,6 +1,6 @@
 /** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token or signature. */
 import { createHash, randomBytes } from 'node:crypto';
-import { BoundedMap, type Clock, DEFAULT_KEY, supports } from '../../base/index.ts';
+import { BoundedMap, type Clock, DEFAULT_KEY, type Feature, supports } from '../../base/index.ts';
 import { isSignedOut, type SessionRecord, type User } from '../../registry/index.ts';
 import type { Identity } from '../core/identity.ts';
 import { parseAccessKey, type Signer, s3KeysOf } from './access-keys.ts';
@@ -83,6 +83,8 @@ export class Authentication {
   private readonly freshness: Freshness;
   private readonly checks = new KeyChecks();
   private readonly keystone: ProjectTokens | undefined;
+  /** The highest feature level that a lookup has returned. It never falls while the process runs. */
+  private level = 0;
 
   constructor(users: UserDirectory, clock: Clock, keystone?: ProjectTokens) {
     this.keystone = keystone;
@@ -247,6 +249,15 @@ export class Authentication {
     const record = sessionId === undefined ? null : { key: key.name, id: sessionId, issuedAtMs };
     if (record !== null && isSignedOut(found.user, record)) return null;
     return hasThatKey ? { identity: identityAtLevel(found, key), record, expiresAtMs } : null;
+  }
+
+  /** Whether the cluster's level has the feature. False if that is unknown, because there is no user to look up. */
+  async supports(identity: Identity | null, feature: Feature): Promise<boolean> {
+    if (identity !== null && !supports(this.level, feature)) {
+      const found = await this.users.user(identity.account, identity.user);
+      if (found !== null) this.level = Math.max(this.level, found.level ?? Number.POSITIVE_INFINITY);
+    }
+    return supports(this.level, feature);
   }
 
   /** Returns the current rights of a user who is not the client, or null if the user was removed. */
