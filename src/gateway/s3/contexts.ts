@@ -8,6 +8,7 @@ import { splitCopySource } from './target.ts';
 
 const COPY_SOURCE = 'x-amz-copy-source';
 const EXPECTED_OWNER = 'x-amz-expected-bucket-owner';
+const EXPECTED_SOURCE_OWNER = 'x-amz-source-expected-bucket-owner';
 
 export async function openContext(request: S3Request, access: RouteAccess): Promise<core.RequestContext> {
   const { identity, bucket, ownBuckets } = request;
@@ -15,7 +16,8 @@ export async function openContext(request: S3Request, access: RouteAccess): Prom
     if (identity === null) throw new S3Error('AccessDenied', 'The request must be signed.');
     return openIn(identity.account, request, access);
   }
-  const remembered = identity && ownBuckets.find(identity.account, bucket);
+  const isForeign = (headerOf(request, EXPECTED_OWNER) || identity?.account) !== identity?.account;
+  const remembered = identity && !isForeign ? ownBuckets.find(identity.account, bucket) : null;
   const isRecent = remembered === 'recent';
   if (identity !== null && (isRecent || (remembered === 'expired' && verifiesBucket(request)))) {
     const context = await openIn(identity.account, request, access);
@@ -23,7 +25,7 @@ export async function openContext(request: S3Request, access: RouteAccess): Prom
     if (context.found.container !== null || (isRecent && context.found.account === null)) return context;
     ownBuckets.forget(identity.account, bucket);
   }
-  const account = await accountOf(request, bucket);
+  const account = await accountOf(request, bucket, EXPECTED_OWNER);
   if (account === identity?.account) ownBuckets.remember(account, bucket);
   return openIn(account, request, access);
 }
@@ -61,11 +63,24 @@ function openIn(account: string, request: S3Request, access: RouteAccess): Promi
   });
 }
 
-export async function accountOf(request: S3Request, bucket: string): Promise<string> {
-  const account = await core.resolveBucket(request.core, request.identity, bucket);
-  if (account !== null) return account;
+/** `header` selects among several accounts. By default, the bucket is the source of a copy. */
+export async function accountOf(request: S3Request, bucket: string, header = EXPECTED_SOURCE_OWNER): Promise<string> {
+  const owner = headerOf(request, header) || undefined;
+  const account = await core.resolveBucket(request.core, request.identity, bucket, owner);
+  if (typeof account === 'string') return account;
   if (request.identity !== null) await core.countRequest(request.core, request.identity.account);
-  throw new S3Error('NoSuchBucket');
+  if (account === null) throw new S3Error('NoSuchBucket');
+  const message = `Several other accounts have a bucket with this name. Name the one that you mean in ${header}.`;
+  throw new S3Error('AmbiguousBucketName', message);
+}
+
+/** Guards a setting that opens a bucket to other accounts, whose requests would otherwise reach another bucket. */
+export async function requireBucketName(context: core.RequestContext): Promise<void> {
+  if (await core.holdsBucketName(context)) return;
+  const message =
+    'For clients outside your account, this name means another bucket, so this one cannot be opened to them. ' +
+    'Use a bucket with another name, or a share or a public link.';
+  throw new S3Error('BucketAlreadyExists', message);
 }
 
 /** A bucket name can pass to another account. With `header`, a client states which account it means. */

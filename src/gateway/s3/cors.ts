@@ -77,7 +77,7 @@ async function allowingHeaders(request: HttpRequest, objectCore: core.ObjectCore
 
 async function rulesOf(objectCore: core.ObjectCore, { bucket, identity }: BucketAddress): Promise<readonly CorsRule[]> {
   const account = bucket === null ? null : await core.resolveBucket(objectCore, identity, bucket);
-  if (bucket === null || account === null) return [];
+  if (bucket === null || typeof account !== 'string') return [];
   const record = await core.peekContainer(objectCore, account, bucket);
   return (await core.readConfiguration(objectCore, { account, container: bucket }, record, 'cors', decodeCors)) ?? [];
 }

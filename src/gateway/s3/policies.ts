@@ -2,6 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import * as core from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
+import { requireBucketName } from './contexts.ts';
 import { readDocument } from './documents.ts';
 import { S3Error } from './errors.ts';
 import { bucketRoutes, empty, type S3Request } from './request.ts';
@@ -39,8 +40,13 @@ async function putPolicy(request: S3Request, context: core.ContainerContext): Pr
   const document = await readDocument(request, core.POLICY_LIMITS.bytes);
   if (!isUtf8(document)) throw new S3Error('MalformedPolicy', 'A policy must be UTF-8.');
   await core.confirmAuthorized(context);
-  await core.putPolicy(context, document.toString().replace(/^\ufeff/, '')).catch((error: unknown) => {
+  const text = document.toString().replace(/^\ufeff/, '');
+  try {
+    if (!context.found.container?.hasClaim && (await core.addsForeignPrincipals(context, text)))
+      await requireBucketName(context);
+    await core.putPolicy(context, text);
+  } catch (error) {
     throw error instanceof core.InvalidPolicy ? new S3Error('MalformedPolicy', error.message) : error;
-  });
+  }
   return empty(204);
 }

@@ -7,10 +7,11 @@ import * as http from '../object-http/exchange.ts';
 import { firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { authenticate } from './authenticate.ts';
 import { OwnBuckets } from './buckets/own-buckets.ts';
-import { openContext } from './contexts.ts';
+import { openContext, requireBucketName } from './contexts.ts';
 import { handlePreflight, withBucketCors } from './cors.ts';
 import { hasIgnoredBody, readDocument } from './documents.ts';
 import { errorResponse, S3Error } from './errors.ts';
+import { aclInHeaders, isPublicObject } from './grants.ts';
 import type { Route, S3Request } from './request.ts';
 import { findRoute, ROUTES } from './routes.ts';
 import { bucketInHost, parseTarget, type Target } from './target.ts';
@@ -131,7 +132,16 @@ async function runRoute(request: S3Request, route: Route): Promise<HttpResponse>
   if (route.action === null) return route.handle(request);
   // The level of the route says which names the resource has.
   const handle = route.handle as Extract<Route, { level: 'service' }>['handle'];
-  return handle(request, await openContext(request, route));
+  const context = await openContext(request, route);
+  if (publishesObject(request, route.permission)) await requireBucketName(context);
+  return handle(request, context);
+}
+
+/** The parts of a multipart upload have no ACL. */
+function publishesObject(request: S3Request, permission: core.Permission): boolean {
+  const mayHaveAcl = request.headers['x-amz-acl'] ?? request.headers['x-amz-grant-read'];
+  if (mayHaveAcl === undefined || permission !== 's3:PutObject' || request.query.has('uploadId')) return false;
+  return isPublicObject(aclInHeaders(request));
 }
 
 function unknownRequest({ method, query }: S3Request): S3Error {

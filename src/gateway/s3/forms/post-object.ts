@@ -3,7 +3,7 @@ import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { authenticateForm } from '../auth/forms.ts';
 import { openEmbeddedBody } from '../body/body.ts';
-import { openContext } from '../contexts.ts';
+import { openContext, requireBucketName } from '../contexts.ts';
 import { declaredMd5 } from '../documents.ts';
 import { S3Error } from '../errors.ts';
 import { expirationHeaders } from '../expiration.ts';
@@ -63,9 +63,11 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   refuseUnsupportedHeaders({ headers, core: received.core }, 'upload');
   const request = { ...received, ...caller, key, headers: conditionHeaders(received.headers, headers) };
   const context = (await openContext(request, { action: 'write', permission: 's3:PutObject' })) as core.ObjectContext;
+  const metadata = withTags(describeObject({ ...received, headers }), fields.get('tagging'));
+  if (metadata.attributes?.isPublic) await requireBucketName(context);
   const body = openEmbeddedBody(withinRange(form.file, policy ?? ANY_SIZE), headers);
   const committed = await core.putObject(context, {
-    ...withTags(describeObject({ ...received, headers }), fields.get('tagging')),
+    ...metadata,
     conditions: writeConditions({ ...request, headers: { ...received.headers, ...headers } }, context),
     body: body.chunks,
     length: null,
