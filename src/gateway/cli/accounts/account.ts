@@ -7,6 +7,7 @@ import { type ClientInput, violatesSchema } from '../../../api/operation.ts';
 import { ArchipelagoError, readSmallInput } from '../../../base/index.ts';
 import { type Result, sheet, table, warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
+import { visible } from '../../../terminal/text.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { keySheet, keyTable, NO_GATEWAY, s3Rows, s3Settings } from '../key-sheets.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
@@ -43,7 +44,7 @@ export function addAccountCommands(program: Command, session: CliSession): void 
       new Option(
         '--reuse',
         'take over the objects, metadata and volumes of an account that has no user; ' +
-          'its temporary URL keys are deleted',
+          'its temporary URL keys are deleted. The ACLs and policies that name the new account or user apply to it',
       ),
       keyOption(),
     ],
@@ -57,8 +58,7 @@ export function addAccountCommands(program: Command, session: CliSession): void 
         key: await keyFrom(options.keyFile),
         reuse: options.reuse,
       };
-      const mustBeNew = options.user === undefined && !options.reuse;
-      const view = await (mustBeNew ? createAccount(api, body) : api('addUser', { body }));
+      const view = await (options.user === undefined ? createAccount(api, body) : api('addUser', { body }));
       warn(view.warnings);
       const notice = view.accountExisted ? `Added user ${view.user} to the existing account ${view.account}.\n\n` : '';
       return { json: view, text: notice + keySheet(view) };
@@ -105,8 +105,12 @@ export function addAccountCommands(program: Command, session: CliSession): void 
 
 /** During a rolling upgrade, a node of version 0.7.0 refuses the field `newAccount`. */
 function createAccount(api: AdminRequest, body: ClientInput<Contract['addUser']>['body']) {
-  return api('addUser', { body: { ...body, newAccount: true } }).catch((error: unknown) => {
+  return api('addUser', { body: { ...body, newAccount: true } }).catch(async (error: unknown) => {
     if (!(error instanceof ArchipelagoError && violatesSchema(error))) throw error;
+    if ((await api('listUsers')).some(({ account }) => account === body.account))
+      throw new ArchipelagoError('exists', `account "${body.account}" already exists`, {
+        hint: 'choose another account name; to give another user access to its data, add --user NAME',
+      });
     return api('addUser', { body });
   });
 }
@@ -117,6 +121,7 @@ function addRemoveCommand(account: Command, session: CliSession): void {
     summary: 'Remove users, or purge accounts',
     details:
       `${USER_SYNTAX} An account without users keeps its objects and volumes, and only superusers can access it. ` +
+      "Removing a suspended admin deletes the account's temporary URL keys. " +
       '--purge takes only account names; it is safe to interrupt and repeat.',
     options: [
       userOption(),
@@ -271,7 +276,7 @@ function accessNotes(user: UserView): string[] {
     ...(suspendedAt
       ? [`The user was suspended at ${displayTime(suspendedAt)}. No key works until \`${resume}\`.`]
       : []),
-    ...(sso ? [`The user has single sign-on, as subject ${sso.subject} of ${sso.issuer}.`] : []),
+    ...(sso ? [`The user has single sign-on, as subject ${visible(sso.subject)} of ${visible(sso.issuer)}.`] : []),
   ];
 }
 

@@ -8,8 +8,8 @@ export const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or U
 export const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
 
 /**
- * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `defaultUser`
- * applies to an account with several users.
+ * Resolves a name to a user. A single word is an account or a user, and must not mean a different user as each.
+ * `defaultUser` applies to an account with several users.
  */
 export function findUser(
   users: readonly UserView[],
@@ -22,6 +22,11 @@ export function findUser(
   const matching =
     ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
   const selected = matching.length === 1 ? matching[0] : ofAccount.find(({ user }) => user === defaultUser);
+  const namesake = selected && users.find((each) => each.user === named && each !== selected);
+  if (namesake !== undefined)
+    throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it is both an account and a user`, {
+      hint: `specify one as ACCOUNT:USER, for example ${fullName(selected!)} or ${fullName(namesake)}`,
+    });
   if (selected !== undefined) return { account: selected.account, user: selected.user };
   if (matching.length === 0)
     throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
