@@ -52,6 +52,7 @@ export const GATEWAY_CONTROL = {
     members: method<{ account: string }, MemberDescription[]>(LOOKUP),
     labelPeople: peopleMethod<'labels'>(),
     findAddress: peopleMethod<'findAddress'>(),
+    checkGrantees: peopleMethod<'checkGrantees'>(),
     hiddenShares: peopleMethod<'hiddenShares'>(),
     /** The feature level that this node has applied. It needs no quorum. */
     level: method<None, number>(LOOKUP),
@@ -62,6 +63,7 @@ export const GATEWAY_CONTROL = {
     /** An upload that heals a block waits for this call, and continues after its timeout. */
     changeDamage: method<DamageCommand, unknown>({ timeoutMs: 10_000 }),
     hasUsers: method<{ account: string; forTemporaryUrl?: boolean }, boolean>(LOOKUP),
+    findAbsent: method<{ names: readonly string[] }, string[]>(LOOKUP),
     /** Returns null while the cluster has no user. */
     tokenSecret: method<None, string | null>(LOOKUP),
     /** Lists the snapshots of an account or, with null, of the cluster: one page, after the name `after`. */

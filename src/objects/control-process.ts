@@ -45,5 +45,6 @@ export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export { CANNED_ACL_HEADER } from './policy/canned-acls.ts';
 export { NO_INDEX_REPORT } from './repair/findings.ts';
 export { isTruncated, mayOmitCopiedDamage } from './scrub/findings.ts';
-export { formatGrants, GROUP_HEADER, groupsOf } from './sharing/grants.ts';
+export { findGranteeProblem } from './sharing/grantees.ts';
+export { accessOf, audiencesOf, formatGrants, GROUP_HEADER, groupsOf, readerOf } from './sharing/grants.ts';
 export { decodeRetention } from './trash/retention.ts';

@@ -162,6 +162,7 @@ export {
 } from './operations/credentials.ts';
 export { enforceSharing } from './operations/effects.ts';
 export { deleteFolder } from './operations/folders.ts';
+export { checkShareEntries } from './operations/grantees.ts';
 export { forEachHash, type Hashmap } from './operations/hashmap-blocks.ts';
 export { type HashmapResult, MAX_HASHES, postBlocks, putHashmap } from './operations/hashmap-uploads.ts';
 export { openLargeObjectAsWriter } from './operations/large/open.ts';

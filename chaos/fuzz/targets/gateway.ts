@@ -47,7 +47,12 @@ const credentialService = {
     return {};
   },
   reset: async ({ key }: objects.KeyReset) => ({ keyHash: objects.hashGeneratedKey(key ?? '') }),
-  people: { labels: async () => ({}), findAddress: async () => ({}), hiddenShares: async () => [] },
+  people: {
+    labels: async () => ({}),
+    findAddress: async () => ({}),
+    checkGrantees: async () => null,
+    hiddenShares: async () => [],
+  },
 } as unknown as objects.CredentialService;
 
 export function openGateway(entries: readonly TableEntry[] = []) {

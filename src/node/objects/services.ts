@@ -121,6 +121,7 @@ export async function startGateway(
 function userCalls(send: Caller<GatewayControlMethods>) {
   const users = {
     user: (account: string, name: string) => send('user', { account, name }),
+    findAbsent: (names: readonly string[]) => send('findAbsent', { names }),
     hasUsers: (account: string, forTemporaryUrl = false) => send('hasUsers', { account, forTemporaryUrl }),
     tokenSecret: () => send('tokenSecret', {}),
     changesSince: (since: number | null) => send('userChanges', { since }),
@@ -134,6 +135,7 @@ function userCalls(send: Caller<GatewayControlMethods>) {
     people: {
       labels: (call) => send('labelPeople', call),
       findAddress: (call) => send('findAddress', call),
+      checkGrantees: (query) => send('checkGrantees', query),
       hiddenShares: (call) => send('hiddenShares', call),
     },
   };

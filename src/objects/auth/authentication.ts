@@ -44,6 +44,8 @@ export interface UserDirectory {
   user(account: string, name: string): Promise<UserSecrets | null>;
   /** False also if suspensions have closed the account, or its temporary URLs. */
   hasUsers(account: string, forTemporaryUrl?: boolean): Promise<boolean>;
+  /** Without it, each name is looked up, and an account that suspensions have closed counts as absent. */
+  findAbsent?(names: readonly string[]): Promise<string[]>;
   /** Null while the cluster has no user. */
   tokenSecret(): Promise<string | null>;
   /** Without it, each cached lookup is repeated after `REVOCATION_MS`. */
@@ -258,6 +260,16 @@ export class Authentication {
       if (found !== null) this.level = Math.max(this.level, found.level ?? Number.POSITIVE_INFINITY);
     }
     return supports(this.level, feature);
+  }
+
+  /** Returns the names, each `ACCOUNT` or `ACCOUNT:USER`, that no user has. A suspended user exists. */
+  async findAbsent(names: readonly string[]): Promise<string[]> {
+    const { users } = this;
+    if (users.findAbsent !== undefined) return users.findAbsent(names);
+    const exists = ([account = '', name]: string[]) =>
+      name === undefined ? users.hasUsers(account) : users.user(account, name);
+    const found = await Promise.all(names.map((name) => exists(name.split(':'))));
+    return names.filter((_, place) => !found[place]);
   }
 
   /** Returns the current rights of a user who is not the client, or null if the user was removed. */

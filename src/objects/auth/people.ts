@@ -1,6 +1,7 @@
 /** The calls with which a gateway finds the user of a person whom a provider has authenticated, and labels users. */
 import type { FoundPerson, PersonLabel } from '../../base/index.ts';
 import type { Identity } from '../core/identity.ts';
+import type { GranteeQuery } from '../sharing/grantees.ts';
 
 export interface Person {
   readonly issuer: string;
@@ -34,5 +35,7 @@ export interface HidingChange {
 export interface PeopleService {
   labels(call: { by: Identity; names: readonly string[] }): Promise<Record<string, PersonLabel> | 'rate-limited'>;
   findAddress(call: { by: Identity; address: string }): Promise<FoundPerson | 'rate-limited'>;
+  /** Fails with `invalid-argument` for a name that has no meaning, or several. */
+  checkGrantees(query: GranteeQuery): Promise<null>;
   hiddenShares(call: { by: Identity; change: HidingChange | null }): Promise<readonly string[] | 'rate-limited'>;
 }

@@ -13,6 +13,7 @@
  */
 import { SerialQueue } from '../../base/index.ts';
 import type { Request } from '../calls.ts';
+import { type RuleCleanup, revokeRules } from './buckets/rule-cleanup.ts';
 import type { ObjectService } from './object-service.ts';
 
 export const CLEANUP_CALLS = [
@@ -24,7 +25,10 @@ export const CLEANUP_CALLS = [
 ] as const;
 
 type CleanupName = (typeof CLEANUP_CALLS)[number];
-export type Cleanup = { [Name in CleanupName]: { readonly name: Name; readonly request: Request<Name> } }[CleanupName];
+export type Cleanup =
+  | { [Name in CleanupName]: { readonly name: Name; readonly request: Request<Name> } }[CleanupName]
+  /** From level 8 on. Its result has `next`. */
+  | { readonly name: 'revokeRules'; readonly request: RuleCleanup };
 
 export interface NameCleanupCalls {
   /**
@@ -62,11 +66,11 @@ export class NameCleanup {
     const { service } = this;
     const { account } = request;
     const confirm = async () => {
-      if (!(await this.isVacant({ account, user: name === 'revokeGrantee' ? request.user : null })))
-        throw new NameTaken();
+      if (!(await this.isVacant({ account, user: 'user' in request ? request.user : null }))) throw new NameTaken();
     };
     if (name === 'endTenancy') return service.posted.endTenancy(request, confirm);
     if (name === 'revokeGrantee') return service.shares.revokeGrantee(request, confirm);
+    if (name === 'revokeRules') return revokeRules(service, request, confirm);
     if (name === 'revokeShares') return service.shares.revokeShares(request, confirm);
     const container = name === 'changeContainer' ? request.container : null;
     const found = await service.look({ account, container, name: null });

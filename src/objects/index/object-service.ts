@@ -41,7 +41,7 @@ import { objectOf } from '../object-codec.ts';
 import { packList, type StoredRow } from '../packed-list.ts';
 import { changeAttributes } from './attribute-changes.ts';
 import { BucketIndex } from './buckets/bucket-index.ts';
-import { changeAccount, changeContainer, removeContainer } from './container-changes.ts';
+import { changeContainer, removeContainer } from './container-changes.ts';
 import { scanContents } from './content-scan.ts';
 import { convertObject } from './conversion.ts';
 import { unexpired } from './expiry.ts';
@@ -64,6 +64,7 @@ import { isFull } from './quotas.ts';
 import { partOf, Receipts } from './receipts.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
+import { changeAccountAndGroups } from './sharing/group-changes.ts';
 import { ShareIndex } from './sharing/share-index.ts';
 import { type Step, type StepOptions, Steps } from './step.ts';
 import { StoredHashmaps } from './stored-hashmaps.ts';
@@ -263,7 +264,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeAccount(request: Request<'changeAccount'>, attempt: Attempt | null = null) {
-    return this.steps.run(attempt, [accountKey(request.account)], (step) => changeAccount(step, this.clock, request));
+    return changeAccountAndGroups(this, request, attempt);
   }
 
   changeContainer(request: Request<'changeContainer'>, attempt: Attempt | null = null) {

@@ -19,6 +19,7 @@ import {
   type ObjectCore,
   type RequestContext,
 } from './context.ts';
+import { checkGroups } from './grantees.ts';
 import { type ChargedRequest, readPages } from './pacing.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
@@ -90,6 +91,7 @@ async function describeAccount(context: RequestContext) {
 /** Nothing changes unless the account's headers have the `expected` values. */
 export async function updateAccount(context: RequestContext, headers: Headers, expected?: Headers): Promise<void> {
   enforce(context, 'administer');
+  await checkGroups(context, headers);
   const fence = await fenceOfHeaders(context, headers);
   const change = { headers, revokes: true, ...fence, ...(expected && { expected }) } as const;
   unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, ...change }));

@@ -77,7 +77,7 @@ function parseStatement(value: Json, compile: Compiler, bucket: string | undefin
   return statement;
 }
 
-function parsePrincipals(value: Json | undefined): string[] {
+export function parsePrincipals(value: Json | undefined): string[] {
   if (value === ANYONE) return [ANYONE];
   if (value === undefined) throw new InvalidPolicy('Principal is missing.');
   return stringsOf(membersOf(value, 'Principal', ['AWS']).get('AWS'), 'Principal').map((principal) => {

@@ -32,6 +32,12 @@ const ONE_NAME = new RegExp(`^${NAME}$`);
 /** Whether this can be the name of an account, a user or a group. */
 export const isName = (text: string): boolean => ONE_NAME.test(text);
 
+/** Splits `[AUTH_]ACCOUNT[:NAME]`. */
+export function parseEntry(text: string) {
+  const [, prefix, account, name] = ENTRY.exec(text) ?? [];
+  return account === undefined ? null : { hasPrefix: prefix !== undefined, account, name };
+}
+
 export type Access = 'read' | 'write';
 export type Reader = Pick<Identity, 'account' | 'user' | 'needsOwnShare'>;
 
@@ -91,9 +97,9 @@ export function resolveGrants(
   previous: readonly Grant[],
 ): Grant[] {
   return requested.map(({ access, text }) => {
-    const [, prefix, account, name] = ENTRY.exec(text) ?? [];
-    const group = account === owner.account ? name?.toLowerCase() : undefined;
-    const isGroup = group !== undefined && (prefix !== undefined || GROUP_HEADER + group in owner.headers);
+    const entry = parseEntry(text);
+    const group = entry?.account === owner.account ? entry.name?.toLowerCase() : undefined;
+    const isGroup = group !== undefined && (entry?.hasPrefix || GROUP_HEADER + group in owner.headers);
     const known = previous.find((grant) => grant.text === text);
     return { access, text, audience: known?.audience ?? (isGroup ? `@${group}` : audienceOf(text)) };
   });
@@ -112,13 +118,16 @@ export function normalizeGroup(header: string, value: string): string {
 export const groupsOf = (headers: Headers): [header: string, members: string][] =>
   Object.entries(headers).filter(([name]) => name.startsWith(GROUP_HEADER));
 
+export const groupNamesOf = (headers: Headers): string[] =>
+  groupsOf(headers).map(([header]) => header.slice(GROUP_HEADER.length));
+
 export function exceedsGroupLimits(headers: Headers): boolean {
   const groups = groupsOf(headers);
   return groups.length > SHARING_LIMITS.groups || groups.flat().join('').length > SHARING_LIMITS.groupBytes;
 }
 
 /** Returns the audiences of a group's members. */
-export const membersOf = (members: string): string[] => listOf(members, ',').map(audienceOf);
+const membersOf = (members: string): string[] => listOf(members, ',').map(audienceOf);
 
 export const allMembersOf = (headers: Headers): Set<string> =>
   new Set(groupsOf(headers).flatMap(([, members]) => membersOf(members)));

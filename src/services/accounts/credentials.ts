@@ -48,7 +48,7 @@ export class TenantCredentials implements objects.CredentialService {
     this.cluster = cluster;
     this.options = options;
     this.enrollment = new Enrollment(cluster, options.files);
-    this.people = new People(cluster, options.addressIssuer ?? null);
+    this.people = new People(cluster, options.files, options.addressIssuer ?? null);
   }
 
   findLinkedUser(query: objects.PersonQuery): Promise<objects.PersonResult> {
@@ -136,7 +136,7 @@ export class TenantCredentials implements objects.CredentialService {
     const budget = this.budgetOf(`${account}/${isMember ? 'members' : 'admins'}`);
     if ((kind === 'createKey' || kind === 'addMember') && !budget.tryTake(1, clock.nowMs())) return false;
     if (kind === 'rekeyMember') await this.awaitTurn(`${account}/replacements`);
-    if (kind === 'addMember') await new AccountShares(registry, this.options.files).revokeReceived(account, name);
+    if (kind === 'addMember') await new AccountShares(registry, this.options.files).prepareForUser(account, name);
     await this.cluster.propose(command);
     return true;
   }

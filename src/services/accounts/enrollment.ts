@@ -1,6 +1,6 @@
 /** Finds the user of a person at sign-in, and creates an account at the first one (ADR 60 and 67). */
 import { randomInt } from 'node:crypto';
-import { ArchipelagoError, type PersonLabel, SerialQueue } from '../../base/index.ts';
+import { ArchipelagoError, foldAddress, type PersonLabel, SerialQueue } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import {
   type IndexCaller,
@@ -56,6 +56,7 @@ export class Enrollment {
   async findUser({ person, quota, label, newUser }: PersonQuery): Promise<PersonResult> {
     const { registry } = this.cluster;
     await this.cluster.barrier();
+    if (label?.address) await this.takeAddress(person, label.address);
     if (quota !== null && registry.linkedUser(person) === null) {
       // The person's account may still return, and an empty one would take its link.
       if (mayLackUsers(registry) || (newUser && awaitsProjects(registry))) return 'recovering';
@@ -66,6 +67,16 @@ export class Enrollment {
     if (isBlocked(user, () => registry.usersOf(user.account))) return 'suspended';
     if (label !== undefined) await this.recordLabel(user, label);
     return { account: user.account, name: user.name, linkId: user.sso!.id };
+  }
+
+  /** An address belongs to the person for whom the provider has verified it last, even if that one has no user. */
+  private async takeAddress({ issuer, subject }: Person, address: string): Promise<void> {
+    const folded = foldAddress(address);
+    for (const user of this.cluster.registry.users()) {
+      const { sso } = user;
+      if (sso?.issuer === issuer && sso.subject !== subject && foldAddress(sso.profile?.address ?? '') === folded)
+        await this.recordLabel(user, { address: null });
+    }
   }
 
   private async recordLabel({ account, name, sso }: User, label: Partial<PersonLabel>): Promise<void> {
@@ -100,7 +111,7 @@ export class Enrollment {
     const removal = new AccountRemoval(cluster, files);
     if (registry.linkedUser(person) !== null) return;
     if (registry.account(account) === null && (await removal.isVacant(account))) {
-      await removal.prepareVacant(account);
+      await removal.prepareVacant(account, { isRestored: false });
       await ensureQuota(whileVacant(files), account, quota);
       const link = newLink(person, cluster.clock);
       const command = { type: 'enrollUser', account, name, link, tokenSecret: newSecret() } as const;

@@ -1,4 +1,4 @@
-/** Labels users for the tenants of this node's gateway, finds them by address, and records hidden shares (ADR 60). */
+/** Labels users for this node's gateway, finds them by name or address, and records hidden shares (ADR 60). */
 import {
   ArchipelagoError,
   BoundedMap,
@@ -9,6 +9,7 @@ import {
   TokenBucket,
 } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import { findGranteeProblem, type IndexCaller, readerOf } from '../../objects/control-process.ts';
 import type { PeopleService } from '../../objects/index.ts';
 import { isBlocked, type User } from '../../registry/index.ts';
 import { mayLackUsers } from './enrollment.ts';
@@ -26,12 +27,14 @@ type Call<Method extends keyof PeopleService> = Parameters<PeopleService[Method]
 
 export class People implements PeopleService {
   private readonly cluster: ClusterAccess;
+  private readonly files: IndexCaller;
   private readonly addressIssuer: string | null;
   private readonly budgets = new BoundedMap<string, TokenBucket>(MAX_BUDGETS);
 
   /** Only the addresses that `addressIssuer` has verified are found. With null, none is. */
-  constructor(cluster: ClusterAccess, addressIssuer: string | null) {
+  constructor(cluster: ClusterAccess, files: IndexCaller, addressIssuer: string | null) {
     this.cluster = cluster;
+    this.files = files;
     this.addressIssuer = addressIssuer;
   }
 
@@ -39,15 +42,34 @@ export class People implements PeopleService {
     if (!this.admit('labels', by.account, names.length)) return 'rate-limited';
     await this.cluster.barrier();
     const issuer = this.cluster.registry.user(by.account, by.user)?.sso?.issuer;
-    // Any tenant can guess a name that the operator has chosen, but not the random one of a first sign-in.
-    const isVisible = ({ account, role, addedByTenant, sso }: User) =>
-      account === by.account || (addedByTenant && role === 'owner') || (sso !== undefined && sso.issuer === issuer);
-    return Object.fromEntries(
-      names.flatMap((name) => {
-        const user = this.userNamed(name);
-        return user !== null && isVisible(user) ? [[name, labelOf(user)]] : [];
-      }),
-    );
+    const isVisible = ({ account, role, addedByTenant, sso }: User) => {
+      // Any tenant can guess a name that the operator has chosen, but not the random one of a first sign-in.
+      if (account === by.account || (addedByTenant && role === 'owner')) return true;
+      if (sso === undefined || sso.issuer !== issuer) return false;
+      // A share in the other direction does not count, because any tenant can create one.
+      return issuer === this.addressIssuer || this.sharesWith(account, by);
+    };
+    const labels: [string, PersonLabel][] = [];
+    for (const name of names) {
+      const user = this.userNamed(name);
+      if (user !== null && (await isVisible(user))) labels.push([name, labelOf(user)]);
+    }
+    return Object.fromEntries(labels);
+  }
+
+  private async sharesWith(account: string, by: Call<'labels'>['by']): Promise<boolean> {
+    // A request would create the index.
+    if (this.cluster.registry.table() === null) return false;
+    const { sharing } = await this.files('lookShared', { account, container: null, name: null, reader: readerOf(by) });
+    return sharing?.namesReader === true;
+  }
+
+  async checkGrantees(query: Call<'checkGrantees'>): Promise<null> {
+    const { registry } = this.cluster;
+    await this.cluster.barrier();
+    const problem = findGranteeProblem(query, (account) => registry.usersOf(account).map(({ name }) => name));
+    if (problem !== undefined) throw new ArchipelagoError('invalid-argument', problem);
+    return null;
   }
 
   async findAddress({ by, address }: Call<'findAddress'>): Promise<FoundPerson | 'rate-limited'> {

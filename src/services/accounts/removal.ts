@@ -17,7 +17,7 @@ import {
   REVOCATION_MS,
 } from '../../objects/control-process.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
-import type { IdLookup } from '../../registry/index.ts';
+import { type IdLookup, isAccountOpen, isSuspended, type User } from '../../registry/index.ts';
 import { identifyAccounts } from './identities.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';
@@ -31,26 +31,50 @@ type AccountId = Readonly<Record<'name' | 'accountId', string>>;
 
 export class AccountRemoval {
   private readonly cluster: ClusterAccess;
+  private readonly index: IndexCaller;
+  /** Changes nothing of an account that has a user. */
   private readonly files: IndexCaller;
   private readonly shares: AccountShares;
 
   constructor(cluster: ClusterAccess, files: IndexCaller) {
     this.cluster = cluster;
+    this.index = files;
     this.files = whileVacant(files);
     this.shares = new AccountShares(cluster.registry, files);
   }
 
-  /** Must succeed before a user is added. The user inherits no shares, links or temporary URLs of earlier ones. */
+  /**
+   * Must succeed before a user is added. The user inherits no shares, links or temporary URLs of earlier ones, and only
+   * with `reuse` their entries in ACLs and policies.
+   */
   async prepareForUser(account: string, user: string, reuse: boolean): Promise<void> {
     await this.cluster.barrier();
     const users = this.usersOf(account);
-    if (users.length > 0) return users.includes(user) ? undefined : this.shares.revokeReceived(account, user);
+    if (users.length > 0) return users.includes(user) ? undefined : this.shares.prepareForUser(account, user, reuse);
     const record = await this.recordOf(account);
     const isRestored = record !== null && hasLostUsers(this.cluster.registry, record);
     await this.prepareData(account, record, reuse);
     if (isRestored && !reuse) return;
     await this.shares.revokeGiven(account);
     await this.shares.revokeReceived(account, null);
+    if (!reuse) await this.shares.revokeRules(account, null);
+  }
+
+  /**
+   * Must succeed before a user is removed. What an admin's suspension has stopped must not work again afterwards: the
+   * temporary URLs, whose keys that admin can have, and without another admin the whole account.
+   */
+  async prepareForRemoval(account: string, name: string): Promise<void> {
+    const { registry } = this.cluster;
+    const user = registry.user(account, name);
+    if (user === null || user.role === 'member' || !isSuspended(user)) return;
+    const users = registry.usersOf(account);
+    if (!isAccountOpen(users) && users.some(({ role }) => role === 'member')) {
+      const message = `the suspension of ${account}:${name} closes the account, and a removal could open it again`;
+      const hint = `first remove its members, or add an admin with \`archipelago account create ${account} --user NAME\``;
+      throw new ArchipelagoError('conflict', message, { hint });
+    }
+    if (users.length > 1 && registry.table() !== null) await deleteTemporaryUrlKeys(this.index, account);
   }
 
   /** Returns true if no tenant has users or data under this name, and no restore has reserved it. */
@@ -70,10 +94,14 @@ export class AccountRemoval {
     );
   }
 
-  /** A restored account inherits neither blocks nor shares from an earlier tenant of its name. */
-  async prepareVacant(account: string): Promise<void> {
+  /**
+   * The account inherits nothing from an earlier tenant of its name. A restored one keeps its entries in ACLs and
+   * policies, because the buckets that were restored before it may name it.
+   */
+  async prepareVacant(account: string, { isRestored }: { isRestored: boolean }): Promise<void> {
     if ((await this.recordOf(account)) !== null) await this.endTenancy(account);
     await this.shares.revokeReceived(account, null);
+    if (!isRestored) await this.shares.revokeRules(account, null);
   }
 
   private async prepareData(account: string, record: AccountRecord | null, reuse: boolean): Promise<void> {
@@ -107,7 +135,7 @@ export class AccountRemoval {
     const { cluster } = this;
     await cluster.barrier();
     if (!resume) await this.refuseLocked(account);
-    const users = resume ? [] : this.usersOf(account);
+    const users = resume ? [] : inRemovalOrder(cluster.registry.usersOf(account));
     // Even without users: an interrupted purge must not look like an account whose users were lost in a recovery.
     if (users.length > 0 || (await this.recordOf(account)) !== null)
       await beforeUserRemoval(cluster.raft, cluster.registry);
@@ -139,6 +167,7 @@ export class AccountRemoval {
     if (done) {
       if (after !== null) await this.clearRecord(account, after);
       await this.shares.revokeReceived(account, null);
+      await this.shares.revokeRules(account, null);
       await this.forget(placeholder);
     }
     const deleted = (count: 'containers' | 'objects' | 'bytes') =>
@@ -273,6 +302,12 @@ export class AccountRemoval {
   private get byAccount(): IdLookup<string> {
     return this.cluster.registry.indexes.byLabel(ACCOUNT_LABEL);
   }
+}
+
+/** Suspended admins are last, so that no step of a purge ends the effects of a suspension. */
+function inRemovalOrder(users: readonly User[]): string[] {
+  const isLast = (user: User) => Number(user.role !== 'member' && isSuspended(user));
+  return users.toSorted((one, other) => isLast(one) - isLast(other)).map(({ name }) => name);
 }
 
 /** Old versions count like objects. */

@@ -1,14 +1,15 @@
-/** Revokes the shares of a name whose holder changes, so that a new account or user inherits no access. */
+/** Revokes the grants of a name whose holder changes, so that a new account or user inherits no access. */
 
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import { GROUP_HEADER, type IndexCaller } from '../../objects/control-process.ts';
 import type { Registry } from '../../registry/index.ts';
 import { whileVacant } from './vacancy.ts';
 
 export class AccountShares {
-  private readonly registry: Pick<Registry, 'table'>;
+  private readonly registry: Pick<Registry, 'table' | 'level'>;
   private readonly files: IndexCaller;
 
-  constructor(registry: Pick<Registry, 'table'>, files: IndexCaller) {
+  constructor(registry: Pick<Registry, 'table' | 'level'>, files: IndexCaller) {
     this.registry = registry;
     this.files = whileVacant(files);
   }
@@ -16,6 +17,28 @@ export class AccountShares {
   /** Removes a user, or with null an account and all its users, from all shares and groups. */
   async revokeReceived(account: string, user: string | null): Promise<void> {
     for (let isDone = !this.mayExist; !isDone; ) ({ isDone } = await this.files('revokeGrantee', { account, user }));
+  }
+
+  /** Removes the same names from all ACLs, and from the Allows of all policies. Must follow a read barrier. */
+  async revokeRules(account: string, user: string | null): Promise<void> {
+    if (!this.mayExist || !supports(this.registry.level, 'reservedNames')) return;
+    let from: string | null = null;
+    do {
+      const reply = await this.files('whileVacant', { name: 'revokeRules', request: { account, user, from } });
+      from = reply && (reply.result as { next: string | null }).next;
+    } while (from !== null);
+  }
+
+  /** Must succeed before a user is added to an account that has users. */
+  async prepareForUser(account: string, user: string, keepsRules = false): Promise<void> {
+    if (!this.mayExist) return;
+    const found = await this.files('look', { account, container: null, name: null });
+    if (found.account?.headers[GROUP_HEADER + user.toLowerCase()] !== undefined)
+      throw new ArchipelagoError('exists', `the account has a group '${user.toLowerCase()}'`, {
+        hint: 'choose another name',
+      });
+    await this.revokeReceived(account, user);
+    if (!keepsRules) await this.revokeRules(account, user);
   }
 
   /** Removes the shares, public links and groups of an account. */

@@ -16,7 +16,7 @@ const PARALLEL_BUCKETS = 8;
 export async function deleteTemporaryUrlKeys(files: IndexCaller, account: string): Promise<number> {
   const found = await files('look', { account, container: null, name: null });
   const own = removalOf(found.account?.headers ?? {}, TEMPORARY_URL_KEY);
-  if (own !== null) expectDone(account, await files('changeAccount', { account, headers: own }));
+  if (own !== null) expectDone(account, await files('changeAccount', { account, headers: own, revokes: true }));
   let count = Object.keys(own ?? {}).length;
   await forEachBucket(files, account, async (container, record) => {
     const headers = removalOf(record.headers, TEMPORARY_URL_KEY);

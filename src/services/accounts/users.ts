@@ -26,8 +26,8 @@ import type { AccountRemoval } from './removal.ts';
 const SECRET_BYTES = 32;
 /** The default of most clients. */
 const S3_REGION = 'us-east-1';
-/** HTTP forbids control characters in a header value, and strips white space from its ends. */
-const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
+/** A header cannot carry C0 control characters or outer white space, and the CLI cannot print C1 characters. */
+const UNUSABLE_KEY = /(?!\t)[^ -~\u00a0-\uffff]|^[ \t]|[ \t]$/;
 
 interface AccessEndOptions extends RevocationOptions {
   /** Set in a simulation whose gateways do not look up the registry's users. */
@@ -88,6 +88,7 @@ export function userHandlers(
         accountExisted = registry.usersOf(account).length > 0;
         if (newAccount && accountExisted) throw accountExists(account);
         const identity = registry.account(account);
+        if (!accountExisted && !body.reuse) refusePrefix(account);
         // Without `reuse`, the registry refuses the user of a reserved account.
         if (!identity?.reserved) await removal.prepareForUser(account, name, body.reuse);
         const user = { account, name, role, keyHash, changedAtMs: now() } as const;
@@ -125,6 +126,7 @@ export function userHandlers(
     },
     async removeUser({ account, user: name }) {
       await beforeUserRemoval(cluster.raft, registry);
+      await removal.prepareForRemoval(account, name);
       const removed = await cluster.propose({ type: 'removeUser', account, name });
       return endAccess(cluster, options, userView(removed));
     },
@@ -149,6 +151,13 @@ export async function findUser(cluster: ClusterAccess, account: string, name: st
   if (user !== null) return user;
   const hint = 'list them with `archipelago account ls`';
   throw new ArchipelagoError('not-found', `there is no user '${name}' in account '${account}'`, { hint });
+}
+
+/** In a share, `AUTH_lab` means the account `lab`. */
+function refusePrefix(account: string): void {
+  if (!account.startsWith('AUTH_')) return;
+  const message = `account name '${account}' begins with AUTH_, which URLs and shares put before every account name`;
+  throw new ArchipelagoError('invalid-argument', message, { hint: 'leave out that prefix' });
 }
 
 function requireDefaultKey(user: User): User {

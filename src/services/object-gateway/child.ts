@@ -13,7 +13,7 @@ import { isSnapshotOf, snapshotPage, snapshotTotals } from '../accounts/snapshot
 import type { NodeReadiness } from './node-readiness.ts';
 import type { GatewaySocket } from './socket.ts';
 import { UserChangeLog } from './user-changes.ts';
-import { hasActiveUsers, lookUpUser } from './user-lookups.ts';
+import { findAbsent, hasActiveUsers, lookUpUser } from './user-lookups.ts';
 
 export interface ObjectChildOptions {
   readonly config: NodeConfig;
@@ -138,12 +138,14 @@ export class ObjectChild extends Supervisor<GatewayControlMethods, GatewayMethod
     members: ({ account }) => this.group!.credentials().members(account),
     labelPeople: (call) => this.group!.credentials().people.labels(call),
     findAddress: (call) => this.group!.credentials().people.findAddress(call),
+    checkGrantees: (query) => this.group!.credentials().people.checkGrantees(query),
     hiddenShares: (call) => this.group!.credentials().people.hiddenShares(call),
     readiness: () => this.group!.readiness.problem(),
     takeRequests: ({ budget }) => this.group!.budgets!.take(budget),
     changeDamage: (command) => this.group!.changeDamage(command),
     level: () => this.options.registry.level,
     hasUsers: async ({ account, forTemporaryUrl }) => hasActiveUsers(await this.current(), account, forTemporaryUrl),
+    findAbsent: async ({ names }) => findAbsent(await this.current(), names),
     tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account, after }) => snapshotPage(await this.current(), account, after),
     snapshotTotals: async ({ account }) => snapshotTotals(await this.current(), account),

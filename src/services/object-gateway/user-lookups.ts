@@ -11,3 +11,10 @@ export function lookUpUser(registry: Registry, account: string, name: string) {
 
 export const hasActiveUsers = (registry: Registry, account: string, forTemporaryUrl?: boolean): boolean =>
   isAccountOpen(registry.usersOf(account), forTemporaryUrl);
+
+export function findAbsent(registry: Registry, names: readonly string[]): string[] {
+  return names.filter((fullName) => {
+    const [account = '', name] = fullName.split(':');
+    return name === undefined ? !registry.hasUsers(account) : registry.user(account, name) === null;
+  });
+}

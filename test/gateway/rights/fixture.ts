@@ -80,6 +80,7 @@ function recordingService(calls: string[]): CredentialService {
     people: {
       labels: async () => ({}),
       findAddress: ({ by, address }) => record('findAddress', address, by.account),
+      checkGrantees: async () => null,
       hiddenShares: async ({ by, change }) => (change === null ? [] : record('hideShare', change.shareId, by.account)),
     },
   };

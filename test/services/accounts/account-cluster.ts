@@ -25,7 +25,7 @@ import { isSnapshotOf, snapshotPage, snapshotTotals } from '../../../src/service
 import { DiskLayouts } from '../../../src/services/disk-objects/disk-layouts.ts';
 import { SnapshotObjects } from '../../../src/services/disk-objects/snapshot-objects.ts';
 import { UserChangeLog } from '../../../src/services/object-gateway/user-changes.ts';
-import { hasActiveUsers, lookUpUser } from '../../../src/services/object-gateway/user-lookups.ts';
+import { findAbsent, hasActiveUsers, lookUpUser } from '../../../src/services/object-gateway/user-lookups.ts';
 import { type Request, type RequestHeaders, send } from '../../gateway/swift/client.ts';
 import { newWorld } from '../../gateway/swift/world.ts';
 import { Interceptor, settle, TestClock } from '../../objects/support.ts';
@@ -100,6 +100,7 @@ export async function newAccountCluster(
     {
       user: (account, name) => calls.run('user', () => lookUpUser(registry, account, name)),
       hasUsers: async (...query) => hasActiveUsers(registry, ...query),
+      findAbsent: async (names) => findAbsent(registry, names),
       changesSince: (revision) => calls.run('userChanges', () => changes.since(revision)),
       tokenSecret: async () => registry.tokenSecret,
     },

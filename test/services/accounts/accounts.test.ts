@@ -67,8 +67,8 @@ describe('an account whose last user is removed', () => {
   beforeEach(() => start());
 
   it('serves only operators', async () => {
-    await fill();
     const [bob, root] = [await cluster.addUser('other:bob'), await cluster.addUser('ops:root', { operator: true })];
+    await fill();
     await cluster.store(bob, { method: 'PUT', path: 'other/mine' });
     const statuses = async () => [
       await statusOf({ method: 'GET', path: REPORT }),
