@@ -114,6 +114,13 @@ const summaryView = (z: Zod) =>
 
 const volumeList = (z: Zod) => z.array(z.object({ id: z.string(), name: z.string() }));
 
+const excludedMembers = (z: Zod) =>
+  z
+    .array(z.object({ account: z.string(), user: z.string(), sharedBy: z.array(z.string()) }))
+    .nullable()
+    .optional()
+    .describe('only if members lose access that shares give their account; null if the object index did not respond');
+
 export type RegistryBackupView = Infer<typeof registryBackupView>;
 const registryBackupView = (z: Zod) =>
   z.object({
@@ -227,7 +234,7 @@ export const clusterOperations = {
   },
   upgradePlan: {
     route: 'GET /v1/cluster/upgrade',
-    summary: 'List the volumes to which the end of the upgrade would allow many writers',
+    summary: 'List the volumes and the members that the end of the upgrade would affect',
     role: 'reader',
     response: (z) =>
       z.object({
@@ -239,6 +246,7 @@ export const clusterOperations = {
           .array(z.string())
           .optional()
           .describe('only if an encrypted cluster has schedules with plain targets, which need `allowPlain`'),
+        excludedMembers: excludedMembers(z),
       }),
   },
   finishUpgrade: {
@@ -263,6 +271,7 @@ export const clusterOperations = {
       z.object({
         level: z.number(),
         manyWriters: volumeList(z).optional().describe('only if volumes were set to many writers'),
+        excludedMembers: excludedMembers(z),
         warnings: z
           .array(z.string())
           .optional()

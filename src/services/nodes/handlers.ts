@@ -8,6 +8,7 @@ import type { Invitations } from '../../cluster/membership/invitations.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
 import type { NodeKeys } from '../../daemon/node-keys.ts';
 import { keyFileOf } from '../../daemon/store-key.ts';
+import type { IndexCaller } from '../../objects/control-process.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import { firstUnconfirmedId } from '../schedules/unconfirmed-recovery.ts';
 import { summarize } from '../volumes/summary.ts';
@@ -15,18 +16,19 @@ import type { ClusterStatusOptions } from './cluster-status.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { drainHandlers } from './drain-handlers.ts';
 import { hostHandlers } from './hosts.ts';
-import { finishUpgrade, planUpgrade } from './upgrade.ts';
+import { finishUpgrade, planUpgrade, surveyMembers } from './upgrade.ts';
 
 export interface ClusterOptions extends ClusterStatusOptions {
   readonly invitations: Invitations;
   readonly members: MemberOperations;
   readonly diagnostics: Diagnostics;
+  readonly files: IndexCaller;
   readonly keys?: NodeKeys | undefined;
 }
 
 export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions) {
   const { registry, clock } = cluster;
-  const { config, raft, invitations, members, diagnostics } = options;
+  const { config, raft, invitations, members, diagnostics, files } = options;
   const isEncrypted = () => keyFileOf(config.store) !== undefined;
   return {
     clusterSummary: () => summarize(registry),
@@ -49,11 +51,16 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       return { ...(await members.remove(node, query)), ...(warning !== null && { warnings: [warning] }) };
     },
     transferLeader: ({ body }) => members.transferLeader(body.to),
-    upgradePlan: () => planUpgrade(cluster, isEncrypted()),
+    async upgradePlan() {
+      const [plan, survey] = await Promise.all([planUpgrade(cluster, isEncrypted()), surveyMembers(cluster, files)]);
+      return { ...plan, ...survey };
+    },
     async finishUpgrade({ body }) {
+      const survey = await surveyMembers(cluster, files);
       const { level, manyWriters, warnings } = await finishUpgrade(cluster, members, body, isEncrypted());
       warnings.push(...unprotectedPortWarnings(await diagnostics.view()));
-      return { level, ...(manyWriters.length > 0 && { manyWriters }), ...(warnings.length > 0 && { warnings }) };
+      const exempted = manyWriters.length > 0 && { manyWriters };
+      return { level, ...exempted, ...survey, ...(warnings.length > 0 && { warnings }) };
     },
     invite: ({ body }) => invitations.invite(body),
     async listInvitations() {

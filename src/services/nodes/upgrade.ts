@@ -4,15 +4,32 @@
  */
 import type { Output } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, FEATURES, shortList, supports, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, FEATURES, shortList, supports, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import type { IndexCaller } from '../../objects/control-process.ts';
 import { LATEST_LEVEL, type Schedule, supportsLevel, type VolumeRecord } from '../../registry/index.ts';
+import { findExcludedMembers } from '../accounts/excluded-members.ts';
 import { lacksConsent } from '../schedules/plain-targets.ts';
 
 /** So many ids fit into one registry command. */
 const MAX_IDS_AT_RAISE = 3000;
 const SURVEY_TIMEOUT_MS = 5000;
+const INDEX_TIMEOUT_MS = 15_000;
+
+/** An index that does not respond must not prevent the upgrade, which only reduces these members' access. */
+export async function surveyMembers({ registry, clock }: ClusterAccess, files: IndexCaller) {
+  if (supports(registry.level, 'adminShares')) return {};
+  try {
+    const survey = findExcludedMembers(registry, files);
+    await withTimeout(survey, INDEX_TIMEOUT_MS, clock);
+    const excludedMembers = await survey;
+    return excludedMembers.length === 0 ? {} : { excludedMembers };
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError)) throw error;
+    return { excludedMembers: null };
+  }
+}
 
 /** Needs no quorum. */
 export async function planUpgrade(cluster: ClusterAccess, isEncrypted: boolean): Promise<Output<'upgradePlan'>> {

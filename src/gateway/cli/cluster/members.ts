@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import type { ClusterView, Output } from '../../../api/admin.ts';
 import type { AdminRequest } from '../../../api/client/client.ts';
 import { type CliHandlers, type PlacementOptions, placementOf } from '../../../api/host/commands.ts';
+import { describeExcludedMembers } from '../../../api/text/excluded-members.ts';
 import { describeExempted, describeUpgradePlan } from '../../../api/text/many-writers.ts';
 import { unprotectedPortWarnings } from '../../../api/text/unprotected-ports.ts';
 import {
@@ -79,7 +80,8 @@ function addUpgrade(cluster: Command, session: CliSession): void {
       'The command first lists the admin ports without TLS, which serve only readers from feature level 8 on. ' +
       'From that level a volume has one writer. The command lists the volumes with several attached clients that ' +
       'have written, and --finish allows many writers for them. In an encrypted cluster, --finish is refused while a ' +
-      'schedule has a plain target, unless you pass --allow-plain.',
+      'schedule has a plain target, unless you pass --allow-plain. A share with an account then reaches only its ' +
+      'admins, and the command lists the members who lose access.',
     options: [
       new Option('--finish', 'raise the feature level to enable new features; this cannot be undone'),
       new Option('--many-writers <volume...>', 'with --finish, also allow many writers for these volumes'),
@@ -93,10 +95,8 @@ function addUpgrade(cluster: Command, session: CliSession): void {
         const view = await api('finishUpgrade', manyWriters || allowPlain ? { body: { manyWriters, allowPlain } } : {});
         warn(view.warnings);
         const result = `The cluster is at feature level ${view.level}. It can no longer be downgraded.`;
-        return {
-          json: view,
-          text: [result, ...describeExempted(view.manyWriters)].map((line) => visible(line)).join('\n'),
-        };
+        const lines = [result, ...describeExempted(view.manyWriters), ...describeExcludedMembers(view.excludedMembers)];
+        return { json: view, text: lines.map((line) => visible(line)).join('\n') };
       }
       if (options.manyWriters !== undefined)
         throw new ArchipelagoError('invalid-argument', '--many-writers needs --finish');
@@ -132,6 +132,8 @@ function planText(plan: Output<'upgradePlan'>): string {
       `The store is encrypted, but these schedules have plain targets: ${plan.plainSchedules.join(', ')}.`,
       'Give each an encrypted one with `schedule update`, or add --allow-plain to --finish.',
     );
+  const members = describeExcludedMembers(plan.excludedMembers);
+  if (members.length > 0) lines.push('', ...members);
   return `\n\n${lines.map((line) => visible(line)).join('\n')}`;
 }
 

@@ -1,5 +1,6 @@
 /** The dialogs that change the membership or move work between nodes. */
 import type { NodeView } from '../../../../../api/admin.ts';
+import { describeExcludedMembers } from '../../../../../api/text/excluded-members.ts';
 import { describeExempted, describeUpgradePlan } from '../../../../../api/text/many-writers.ts';
 import { removalWarning } from '../../../../../api/voters.ts';
 import { plainText, plural, sentence } from '../../../../web/format.ts';
@@ -103,6 +104,9 @@ export async function confirmFinishUpgrade(): Promise<void> {
           {plainText(describeUpgradePlan(plan).join(' '))} For any other shared disk, use{' '}
           <code>archipelago cluster upgrade --finish --many-writers</code> instead.
         </p>
+        {describeExcludedMembers(plan.excludedMembers).map((line) => (
+          <p key={line}>{line}</p>
+        ))}
         {ports.length > 0 && <p>These admin ports have no TLS, and then serve only readers: {ports.join(', ')}.</p>}
       </>
     ),
