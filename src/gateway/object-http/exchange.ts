@@ -34,8 +34,10 @@ export interface HttpRequest {
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
   /** Names and values in turn, as received. `headers` joins the values of a repeated header. */
   readonly rawHeaders?: readonly string[] | undefined;
-  /** The client's IP address. */
+  /** The client's IP address, or else that of its proxy. Access decisions must use `knownAddressOf`. */
   readonly address?: string;
+  /** The request has passed a proxy that is not trusted, or that has not reported the client's address. */
+  readonly isAddressUnknown?: boolean;
   /** Whether the client has used TLS, to this server or to a trusted proxy. */
   readonly isSecure?: boolean;
   /** Can be read once. The first read sends `100 Continue` if the client expects it. */

@@ -24,8 +24,9 @@ interface Connection {
 export type ClientResolver = (
   connection: Connection,
   headers: HttpRequest['headers'],
-) => { origin: string; address: string; isSecure: boolean };
+) => { origin: string; address: string; isAddressUnknown: boolean; isSecure: boolean };
 
+const PROXY_HEADERS = ['x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host', 'x-real-ip', 'forwarded', 'via'];
 const HOST = /^([\w.-]+|\[[0-9a-f:.]+\])(:\d{1,5})?$/i;
 
 export function createClientResolver({ publicUrl = null, trustedProxies = null }: ProxyOptions): ClientResolver {
@@ -40,34 +41,36 @@ export function createClientResolver({ publicUrl = null, trustedProxies = null }
   return ({ scheme, host, peer }, headers) => {
     const isProxy = isListed(peer);
     const maySetOrigin = isProxy || (trustedProxies === null && isLoopback(peer.replace(/^::ffff:/, '')));
+    const address = isProxy ? forwardedAddress(headers, isListed) : peer;
     return {
-      origin: publicUrl ?? (maySetOrigin ? forwardedOrigin(scheme, host, headers) : `${scheme}://${host}`),
-      address: isProxy ? forwardedAddress(peer, headers, isListed) : peer,
+      origin: publicUrl ?? originOf(scheme, host, headers, maySetOrigin),
+      address: address ?? peer,
+      // The address of a proxy, which is often an internal one, must not stand for its clients.
+      isAddressUnknown: isProxy ? address === undefined : PROXY_HEADERS.some((name) => name in headers),
       // A client may have forged all values but the last one.
       isSecure: ((isProxy && valuesOf(headers, 'x-forwarded-proto').at(-1)?.toLowerCase()) || scheme) === 'https',
     };
   };
 }
 
-/** In a chain of proxies, the first value comes from the one that the client connected to. */
-function forwardedOrigin(scheme: string, host: string, headers: HttpRequest['headers']): string {
+/**
+ * In a chain of proxies, the first value comes from the one that the client connected to. Any peer may ask for HTTPS,
+ * because a URL with HTTP would make the client of an unlisted proxy send its token in clear text.
+ */
+function originOf(scheme: string, host: string, headers: HttpRequest['headers'], isTrusted: boolean): string {
   const forwardedScheme = valuesOf(headers, 'x-forwarded-proto')[0]?.toLowerCase();
-  const forwardedHost = valuesOf(headers, 'x-forwarded-host')[0] ?? '';
-  const clientScheme = forwardedScheme === 'https' || forwardedScheme === 'http' ? forwardedScheme : scheme;
-  return `${clientScheme}://${HOST.test(forwardedHost) ? forwardedHost : host}`;
+  const forwardedHost = isTrusted ? (valuesOf(headers, 'x-forwarded-host')[0] ?? '') : '';
+  const isForwarded = forwardedScheme === 'https' || (forwardedScheme === 'http' && isTrusted);
+  return `${isForwarded ? forwardedScheme : scheme}://${HOST.test(forwardedHost) ? forwardedHost : host}`;
 }
 
 /**
  * Each proxy appends its peer. The last entry that is not a trusted proxy is the client, which may have forged all
  * entries before it.
  */
-function forwardedAddress(
-  peer: string,
-  headers: HttpRequest['headers'],
-  isListed: (address: string) => boolean,
-): string {
+function forwardedAddress(headers: HttpRequest['headers'], isListed: (address: string) => boolean) {
   const chain = valuesOf(headers, 'x-forwarded-for');
-  return chain.findLast((address) => !isListed(address)) ?? chain[0] ?? peer;
+  return chain.findLast((address) => !isListed(address)) ?? chain[0];
 }
 
 function valuesOf(headers: HttpRequest['headers'], name: string): string[] {

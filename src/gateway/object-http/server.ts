@@ -88,21 +88,21 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   const paused = new WeakSet<Duplex>();
   const serve = (request: IncomingMessage, response: ServerResponse, expectsContinue: boolean) => {
     const { method = '', url = '/', headers, rawHeaders, socket } = request;
-    const { origin, address, isSecure } = resolveClient(
+    const client = resolveClient(
       { scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' },
       headers,
     );
     inFlight.set(socket, request);
     connections.markBusy(socket);
     const { account, operation } = handler.classify({ method, url, headers });
-    const record = new RequestRecord(operation, method, url, address);
+    const record = new RequestRecord(operation, method, url, client.address);
     monitor?.start(record);
     const release = account === null ? () => undefined : connections.admit(account);
     // Otherwise the connection would stay busy with a body that is discarded.
     if (release === null) response.shouldKeepAlive = false;
     const body = bodyOf(request, response, expectsContinue, paused, record);
     const keepAlive = keepAliveOf(request, response);
-    const received = { method, url, origin, headers, rawHeaders, address, isSecure, body, keepAlive, trace: record };
+    const received = { method, url, headers, rawHeaders, body, keepAlive, trace: record, ...client };
     const pending = release === null ? Promise.resolve(ACCOUNT_BUSY) : handle(options, connections, account, received);
     pending
       .then((reply) => {

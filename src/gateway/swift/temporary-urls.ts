@@ -3,6 +3,7 @@ import { createHmac, timingSafeEqual } from 'node:crypto';
 import { BlockList } from 'node:net';
 import { withoutTrailingSlashes } from '../../base/index.ts';
 import type { Resource } from '../../objects/index.ts';
+import { knownAddressOf } from '../object-http/condition-values.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
 
@@ -18,7 +19,8 @@ export function signatureTest(request: SwiftRequest, { account, container, name 
   const [signed, prefix, range] = ['sig', 'prefix', 'ip_range'].map((parameter) => query.get(`temp_url_${parameter}`));
   const expires = expiryOf(query);
   if (container === null || name === null || !signed || !SIGNED_METHODS.includes(request.method)) return () => false;
-  if (!name.startsWith(prefix ?? '') || (range != null && !isWithin(request.address, range))) return () => false;
+  if (!name.startsWith(prefix ?? '') || (range != null && !isWithin(knownAddressOf(request), range)))
+    return () => false;
   const path = `/v1/${ACCOUNT_PREFIX}${account}/${container}/${prefix ?? name}`;
   const methods = request.method === 'HEAD' ? METHODS_WITH_HEAD : [request.method];
   const texts = methods.map(
@@ -49,10 +51,10 @@ function isSignature(signed: string, key: string, text: string): boolean {
   return given.byteLength === expected.byteLength && timingSafeEqual(given, expected);
 }
 
-function isWithin(address: string | undefined, range: string): boolean {
+function isWithin(address: string, range: string): boolean {
   // An empty prefix length must not be read as 0, which would admit every client.
   const [, network = '', bits] = /^([^/]+)(?:\/(\d+))?$/.exec(range) ?? [];
-  const client = (address ?? '').replace(/^::ffff:/, '');
+  const client = address.replace(/^::ffff:/, '');
   const kindOf = (ip: string) => (ip.includes(':') ? 'ipv6' : 'ipv4');
   const list = new BlockList();
   try {

@@ -79,9 +79,11 @@ function parseCondition(
 ) {
   const isAbsent = (value: string | undefined) => value === undefined || (value === '' && isListingKey(key));
   const element = `The condition on ${quote(key)}`;
+  // An unknown address meets the condition of every Deny and of no Allow, whatever the operator.
+  const isUnknown = (value: string | undefined) => key === 'aws:SourceIp' && value !== undefined && isIP(value) === 0;
   if (operator === 'Null') {
     const wanted = booleansOf(given, element);
-    const isMet = (value: string | undefined) => wanted.includes(String(isAbsent(value)));
+    const isMet = (value: string | undefined) => (isUnknown(value) ? isDeny : wanted.includes(String(isAbsent(value))));
     return { key, isMet, limitsNetwork: false };
   }
   const [known, notString, comparison, notAddress, address, , ifExists] = OPERATOR.exec(operator) ?? [];
@@ -97,6 +99,7 @@ function parseCondition(
   return {
     key,
     isMet(value: string | undefined) {
+      if (isUnknown(value)) return isDeny;
       // The listing without a prefix has all keys, so `IfExists` can deny it but does not allow it.
       if (isDeny && ifExists !== undefined && !isNegated && isAbsent(value)) return true;
       return value === undefined ? isMetIfAbsent : matches(value.slice(0, MAX_VALUE_LENGTH)) !== isNegated;

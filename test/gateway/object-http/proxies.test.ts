@@ -26,6 +26,8 @@ const FORWARDED = {
   'x-forwarded-for': '198.51.100.7',
 };
 
+const UNKNOWN = { isAddressUnknown: true, isSecure: false };
+
 const resolve = (keys: string, peer: string, headers: RequestHeaders) =>
   createClientResolver(configOf(keys))({ scheme: 'http', host: 'node:8080', peer }, headers);
 
@@ -36,9 +38,10 @@ describe('forwarding headers', () => {
       expect(resolve(PROXIES, peer, FORWARDED)).toEqual({
         origin: 'https://files.example.org',
         address: '198.51.100.7',
+        isAddressUnknown: false,
         isSecure: true,
       });
-      expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer, isSecure: false });
+      expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer, ...UNKNOWN });
     },
   );
 
@@ -48,7 +51,7 @@ describe('forwarding headers', () => {
       expect(resolve('', peer, FORWARDED)).toEqual({
         origin: 'https://files.example.org',
         address: peer,
-        isSecure: false,
+        ...UNKNOWN,
       });
     },
   );
@@ -59,8 +62,8 @@ describe('forwarding headers', () => {
     ['127.0.0.1', PROXIES],
     ['127.0.0.1', 'trustedProxies = []'],
     ['', PROXIES],
-  ])('of the peer %j are ignored with %j', (peer, keys) => {
-    expect(resolve(keys, peer, FORWARDED)).toEqual({ origin: 'http://node:8080', address: peer, isSecure: false });
+  ])('of the peer %j only select HTTPS URLs with %j', (peer, keys) => {
+    expect(resolve(keys, peer, FORWARDED)).toEqual({ origin: 'https://node:8080', address: peer, ...UNKNOWN });
   });
 
   it.each([
@@ -86,16 +89,21 @@ describe('forwarding headers', () => {
 });
 
 describe('the server', () => {
-  async function start(keys: string) {
+  const READING = { Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::box/*' };
+
+  async function start(keys: string, statements: object[] = []) {
     const users = new Users(systemClock);
     const token = await users.add('demo:anna', 'owner');
-    const { swift } = newWorld(systemClock, { authentication: users.authentication });
+    const { swift, objects } = newWorld(systemClock, { authentication: users.authentication });
     await send(
       swift,
       { method: 'PUT', path: 'demo/box', headers: { 'x-container-meta-temp-url-key': 'secret' } },
       token,
     );
     await send(swift, { method: 'PUT', path: 'demo/box/a', body: '' }, token);
+    const Statement = statements.map((each) => ({ ...READING, ...each }));
+    const policy = { kind: 'policy', text: JSON.stringify({ Statement }) } as const;
+    if (Statement.length > 0) await objects.changeConfiguration({ account: 'demo', container: 'box', ...policy });
     const server = await startObjectServer({ ...configOf(keys), handler: swift, log: silentLog });
     onTestFinished(() => server.close());
     return (path: string, headers: RequestHeaders) =>
@@ -121,13 +129,46 @@ describe('the server', () => {
     'with %j responds to a temporary URL for 198.51.100.0/24, forwarded for %s, with %i',
     async (keys, chain, status) => {
       const head = await start(keys);
-      const [path, range, expires] = ['/v1/AUTH_demo/box/a', '198.51.100.0/24', 9_999_999_999];
-      const signature = createHmac('sha256', 'secret').update(`ip=${range}\nGET\n${expires}\n${path}`).digest('hex');
-      const url = `${path}?temp_url_sig=${signature}&temp_url_expires=${expires}&temp_url_ip_range=${range}`;
+      const url = temporaryUrlFor('198.51.100.0/24');
       expect((await head(url, { 'x-forwarded-for': chain })).status).toBe(status);
     },
   );
+
+  describe.each<[string, RequestHeaders]>([
+    ['', { 'x-forwarded-for': '127.0.0.9' }],
+    ['', { forwarded: 'for=203.0.113.1' }],
+    ['', { 'x-real-ip': '203.0.113.1' }],
+    ['trustedProxies = ["127.0.0.1"]', {}],
+    ['trustedProxies = ["127.0.0.1"]', { 'x-forwarded-for': 'unknown' }],
+  ])('with %j and %j does not know the address, which', (keys, headers) => {
+    const statusesOf = async (statements: object[]) => {
+      const [direct, proxied] = [await start('', statements), await start(keys, statements)];
+      return [(await direct('/v1/AUTH_demo/box/a', {})).status, (await proxied('/v1/AUTH_demo/box/a', headers)).status];
+    };
+    const on = (operator: string, value: string) => ({ Condition: { [operator]: { 'aws:SourceIp': value } } });
+
+    it.each([on('IpAddress', '127.0.0.0/24'), on('NotIpAddress', '203.0.113.0/24'), on('Null', 'false')])(
+      'does not meet the Allow %j',
+      async (condition) => expect(await statusesOf([{ Effect: 'Allow', ...condition }])).toEqual([200, 401]),
+    );
+
+    it.each([on('IpAddress', '203.0.113.0/24'), on('NotIpAddress', '127.0.0.0/24')])(
+      'meets the Deny %j',
+      async (condition) =>
+        expect(await statusesOf([{ Effect: 'Allow' }, { Effect: 'Deny', ...condition }])).toEqual([200, 401]),
+    );
+
+    it('is in no range of a temporary URL', async () => {
+      expect((await (await start(keys))(temporaryUrlFor('127.0.0.0/24'), headers)).status).toBe(401);
+    });
+  });
 });
+
+function temporaryUrlFor(range: string): string {
+  const [path, expires] = ['/v1/AUTH_demo/box/a', 9_999_999_999];
+  const signature = createHmac('sha256', 'secret').update(`ip=${range}\nGET\n${expires}\n${path}`).digest('hex');
+  return `${path}?temp_url_sig=${signature}&temp_url_expires=${expires}&temp_url_ip_range=${range}`;
+}
 
 describe('node.toml', () => {
   it.each([
