@@ -77,6 +77,8 @@ export async function copyObject(
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   if (context.trace) context.trace.copy = { from: { ...from, version }, to };
+  // A temporary URL is signed for one end, and must not reach the other.
+  if (context.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const opened = await openOther(context, 'read', from, version === undefined ? undefined : 's3:GetObjectVersion');
     if (isMove) await checkMove(opened, to);
@@ -136,8 +138,6 @@ function checkSamePolicy({ resource: from, found: { policy } }: ObjectContext, t
 }
 
 async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
-  // A temporary URL for a PUT must not delete other objects.
-  if (source.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
   enforceEffect(source, 'delete');
   const { found, resource } = source;
   // A manifest names segments in its own account.

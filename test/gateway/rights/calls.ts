@@ -259,11 +259,11 @@ export const URL_CALLS: Call[] = [
     'GET /v1/public/{folder}/listed-name',
   ),
   ...plain(...['GET', 'HEAD', 'PUT', 'POST', 'DELETE'].map((method) => temporaryUrl(method, `${FOLDER}/key`))),
-  [temporaryUrl('PUT', `${SWIFT}/drop/new`), { 'x-copy-from': KEY }],
 ];
 
 /** These must have no effect on the bucket, even for its owner. */
 export const IDLE_CALLS: Call[] = [
+  [temporaryUrl('PUT', `${SWIFT}/drop/new`), { 'x-copy-from': KEY }],
   ...plain('GET /info', 'GET /healthcheck', 'GET /auth/v1.0', 'POST /auth/v2.0/tokens', 'GET /v1/', 'PUT /bucket'),
   ['DELETE /v1/session'],
   // The person has no user, and no token of the client may supply one.

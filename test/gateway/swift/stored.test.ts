@@ -326,15 +326,15 @@ describe('a temporary URL', () => {
     expect(await ranged('nowhere')).toBe(401);
   });
 
-  it('of one container cannot copy from another', async () => {
+  it('cannot copy, whatever its key covers', async () => {
     await ask('PUT', 'private');
     await put('private/x', 'secret');
     const copied = (key: string) => {
       const signed = `temp_url_sig=${sign(`PUT\n${expires}\n/v1/AUTH_demo/box/y`, { key })}&temp_url_expires=${expires}`;
       return status(ask('PUT', `box/y?${signed}`, { user: null, headers: { 'x-copy-from': 'private/x' } }));
     };
-    expect(await copied('of the box')).toBe(401);
-    expect(await copied('secret')).toBe(201);
+    expect(await copied('of the box')).toBe(403);
+    expect(await copied('secret')).toBe(403);
   });
 });
 

@@ -280,21 +280,15 @@ describe('the signature of a temporary URL', () => {
 
 describe('the scope of a temporary URL', () => {
   it.each([
-    ['demo/box', 'demo', 'box/report', true],
-    ['demo/box', 'demo', 'private/report', false],
-    ['demo/box', 'other', 'box/report', false],
-    ['demo/box', 'demo', 'snapshots/demo-disk', false],
-    ['demo', 'demo', 'private/report', true],
-    ['demo', 'other', 'box/report', false],
-    ['demo', 'other', 'open/report', false],
-    ['demo', 'demo', 'snapshots/demo-disk', false],
-  ])('with the key of %s includes the copy source %s/%s: %s', async (scope, account, source, isIncluded) => {
+    ['demo/box', 'demo', 'box/report'],
+    ['demo', 'demo', 'private/report'],
+    ['demo', 'other', 'open/report'],
+    ['demo', 'demo', 'snapshots/demo-disk'],
+  ])('with the key of %s does not include the copy source %s/%s', async (scope, account, source) => {
     const headers = { 'x-copy-from': source, 'x-copy-from-account': `AUTH_${account}` };
-    expect(await use(sign({ method: 'PUT', key: keyOf(scope) }), { method: 'PUT', headers, body: '' })).toBe(
-      isIncluded ? GRANTED.PUT : DENIED,
-    );
+    expect(await use(sign({ method: 'PUT', key: keyOf(scope) }), { method: 'PUT', headers, body: '' })).toBe('403');
     const { body } = await tenants.asOperator({ method: 'GET', path: OBJECT });
-    expect(String(body)).toBe(contentOf(isIncluded ? `${account}/${source.split('/')[0]}` : 'demo/box'));
+    expect(String(body)).toBe(contentOf('demo/box'));
   });
 
   it.each(['POST', 'DELETE'])('does not include a bulk delete by %s', async (method) => {
