@@ -16,6 +16,9 @@ export class ApiError extends Error {
   }
 }
 
+/** The node has not accepted the request's credential. */
+export class CredentialError extends ApiError {}
+
 export interface HttpRequest {
   method: string;
   path: string;
@@ -60,7 +63,8 @@ export function relative(path: string): string {
 export async function errorOf(response: Response): Promise<ApiError> {
   // A proxy's error page is not JSON.
   const error = (await response.json().catch(() => null))?.error;
+  const Failure = response.headers.has('www-authenticate') ? CredentialError : ApiError;
   return typeof error?.message === 'string'
-    ? new ApiError(String(error.code), error.message, error.hint ?? null, response.status)
+    ? new Failure(String(error.code), error.message, error.hint ?? null, response.status)
     : new ApiError('internal', `the server responded with HTTP ${response.status}`, null, response.status);
 }

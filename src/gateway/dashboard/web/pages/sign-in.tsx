@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { replaceFragment } from '../../../web/router.ts';
-import { ApiError } from '../http.ts';
+import { ApiError, CredentialError } from '../http.ts';
 import { hasSessionEnded, signIn } from '../session.ts';
 import { ErrorNotice, Field, Logo, Notice, Snippet } from '../ui.ts';
 
@@ -25,7 +25,7 @@ async function attempt(credential: Parameters<typeof signIn>[0]): Promise<void> 
   failure.value = null;
   isSigningIn.value = true;
   await signIn(credential).catch((error: unknown) => {
-    const isRefused = 'token' in credential && error instanceof ApiError && error.status === 401;
+    const isRefused = 'token' in credential && error instanceof CredentialError;
     failure.value = isRefused ? refusedToken() : error;
   });
   isSigningIn.value = false;
