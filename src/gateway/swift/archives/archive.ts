@@ -1,5 +1,6 @@
 /** Streams a folder or a selection as a ZIP archive. Each object is authorized when it is read. */
 import * as core from '../../../objects/index.ts';
+import { visible } from '../../../terminal/text.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { ownTimeOf } from '../search.ts';
 import { filenameParameters } from '../temporary-urls.ts';
@@ -60,7 +61,7 @@ async function* entriesOf(source: ArchiveSource, memory: Reservation): AsyncGene
   const notes: Buffer[] = [];
   const note = (line: string) => {
     memory.use(memoryFor(line));
-    notes.push(Buffer.from(`${line}\r\n`));
+    notes.push(Buffer.from(`${visible(line)}\r\n`));
   };
   const pathOf = (name: string, wanted: string, isFolder: boolean) => {
     const path = paths.pathOf(wanted, isFolder);

@@ -74,6 +74,7 @@ requireTools(['unzip', 'python3'])('ZIP downloads', () => {
     expect(Object.values(others).sort()).toEqual(names.sort());
     expect(others).toHaveProperty(['old/x']);
     expect(notes).toContain('Renamed: "a" is "a (2)"');
+    expect(notes).toContain('Renamed: "\\u{202e}txt.exe"');
     expect([unpacked === large, statSync(join(root, 'large')).mtimeMs]).toEqual([true, 1e12]);
     for (const folder of ['empty', 'swift']) expect(readdirSync(join(root, folder))).toEqual([]);
   });
