@@ -131,7 +131,7 @@ async function authenticate(
   const subject = `${endpointOf(authUrl)}${proxy ? ` through the proxy ${proxy.origin}` : ''}`;
   if (response.status >= 500 || [401, 403, 429].includes(response.status)) throw responseError(subject, response);
   const token = headerOf(response, 'x-auth-token');
-  const root = httpUrl(/^(.*\/)v1\/[^/]+$/.exec(headerOf(response, 'x-storage-url') ?? '')?.[1] ?? '');
+  const root = rootOf(headerOf(response, 'x-storage-url') ?? '', authUrl);
   if (response.status === 200 && token !== null && root !== null)
     return { token, root, keyName: headerOf(response, 'x-auth-key-name') ?? DEFAULT_KEY };
   const gatewayUrl = response.status === 404 ? await gatewayOfPage(http, authUrl) : null;
@@ -142,6 +142,12 @@ async function authenticate(
       ? `it redirects to ${abbreviate(location, MAX_MESSAGE_LENGTH)}; use that URL if you trust it`
       : 'the URL must be that of the object gateway; in ST_AUTH, it must end with /auth/v1.0',
   });
+}
+
+/** A gateway behind a TLS proxy may report a URL with HTTP, over which the token must not travel. */
+function rootOf(storageUrl: string, authUrl: URL): URL | null {
+  const root = httpUrl(/^(.*\/)v1\/[^/]+$/.exec(storageUrl)?.[1] ?? '');
+  return root?.protocol === 'http:' && authUrl.protocol === 'https:' ? new URL(`${endpointOf(authUrl)}/`) : root;
 }
 
 /** The URL is that of the files page, which is the only one that many users know. */

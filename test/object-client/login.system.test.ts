@@ -79,4 +79,13 @@ requireTools(['tinyproxy', 'script'])('login', () => {
     expect(screen).toMatch(/: demo:anna\s+Key: \r\n.*unset ST_AUTH/s);
     expect(readLogin(env)?.key).toBe('key');
   });
+
+  it("ignores another site's variables without a terminal too", async () => {
+    const { path, sessionOf } = await startGateway();
+    const env = { HOME: path('home'), ST_AUTH: 'https://other.test/auth/v1.0', ST_USER: 'other:bob', ST_KEY: 'key' };
+    const child = spawn(process.execPath, [LAUNCHER, 'login', sessionOf().environment.ST_AUTH], { env });
+    child.stdin.end('demo:anna\nkey\n');
+    expect(await once(child, 'close')).toEqual([0, null]);
+    expect(readLogin(env)?.user).toBe('demo:anna');
+  });
 });

@@ -90,6 +90,7 @@ export async function startGateway(parts: Partial<WorldParts> = {}) {
         deletes: false,
         isDryRun: false,
         verifies: false,
+        confirmEmptying: async () => true,
         onProgress() {},
         onWarning: (message) => void warnings.push(message),
         ...options,

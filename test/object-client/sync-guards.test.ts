@@ -105,7 +105,7 @@ describe.each([
     await store({ remote: '1' });
     write({ 'local/file': '2' });
     const confirmEmptying = vi.fn().mockResolvedValueOnce(false).mockResolvedValue(true);
-    await expect(sync(from, to, { ...DELETE, confirmEmptying })).rejects.toMatchObject({ code: 'cancelled' });
+    await expect(sync(from, to, { ...DELETE, confirmEmptying })).rejects.toMatchObject({ code: 'conflict' });
     expect(await sync(from, to, { ...DELETE, confirmEmptying })).toMatchObject({ files: 1, deleted: 1 });
     expect(confirmEmptying.mock.calls).toEqual([[1], [1]]);
   });
@@ -127,8 +127,8 @@ it('an upload drops the metadata that describes the old bytes', async () => {
     const names = Object.keys((await request('HEAD', 'box/file')).headers);
     return new Set(names.flatMap((name) => /(?<=^x-object-meta-).*|^content-encoding/.exec(name) ?? []));
   };
-  expect(await upload(gzipSync('new'))).toEqual(new Set([...kept, 'mtime', 'content-encoding']));
-  expect(await upload('plain')).toEqual(new Set([...kept, 'mtime']));
+  expect(await upload(gzipSync('new'))).toEqual(new Set([...kept, 'mtime', 'permissions', 'content-encoding']));
+  expect(await upload('plain')).toEqual(new Set([...kept, 'mtime', 'permissions']));
 });
 
 it('an upload by hashmap renews the MD5s of rclone and s3cmd', async () => {
@@ -148,8 +148,7 @@ it('an upload by hashmap renews the MD5s of rclone and s3cmd', async () => {
 it.each([
   [2 << 20, undefined, {}, true],
   [2 << 20, false, {}, false],
-  [257 << 20, undefined, {}, false],
-  [257 << 20, undefined, { file: 'old' }, true],
+  [257 << 20, undefined, {}, true],
 ])('an upload of %i bytes with --md5 %s over %j stores an MD5: %s', async (bytes, storesMd5, before, isStored) => {
   const { sync, store, write, path, request } = await startGateway();
   await store(before);

@@ -2,7 +2,7 @@
 import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/portable.ts';
 import { Container, type Headers, type RemoteObject, type Revision } from '../container.ts';
 import { Failures, ignoreCodes } from '../failures.ts';
-import type { ObjectLocation } from '../location.ts';
+import { type ObjectLocation, prefixOf } from '../location.ts';
 import type { Session } from '../protocol.ts';
 import { HIDING } from '../readers.ts';
 import { amendError, GatewayError, partsOf } from '../responses.ts';
@@ -50,8 +50,6 @@ interface Selection {
   /** A folder's marker is among them. */
   readonly names: readonly string[];
 }
-
-const prefixOf = ({ name }: ObjectLocation): string => name && `${name}/`;
 
 /** Returns the number of copied or moved objects. */
 export async function copyObjects(
@@ -195,7 +193,7 @@ async function select(
   if (versionId !== undefined) return selectVersion(container, location, versionId);
   const { name, isFolder } = location;
   const subject = container.path(name);
-  const own = name === '' ? 'missing' : await container.probe(name);
+  const own = name === prefixOf(location) ? 'missing' : await container.probe(name);
   const single = { own, below: [], names: [name] };
   if (!isFolder && !isRecursive && (own === 'object' || (own === 'forbidden' && !takesFolder))) return single;
   const { objects: below } = await container.list(prefixOf(location));

@@ -1,7 +1,7 @@
 /** `objects ls`: the containers of an account, and the objects or versions at or below a path. */
 import type { ArchipelagoError } from '../../base/portable.ts';
 import { type Container, marksFolder } from '../container.ts';
-import { formatLocation, type ObjectLocation, type ObjectPath } from '../location.ts';
+import { formatLocation, type ObjectLocation, type ObjectPath, prefixOf } from '../location.ts';
 import { listPages, type Session } from '../protocol.ts';
 import { expectStatus, GatewayError, jsonOf } from '../responses.ts';
 import { cliOnly, phrase } from '../wording.ts';
@@ -68,7 +68,7 @@ export async function listObjects(session: Session, location: ObjectLocation, op
   // No name contains NUL, so this range has only the name itself.
   const exact = isFolder ? [] : [{ prefix: name, end_marker: `${name}\x01` }];
   const views: ObjectView[] = [];
-  for (const range of [...exact, { prefix: name && `${name}/` }])
+  for (const range of [...exact, { prefix: prefixOf(location) }])
     for await (const { rows } of listPages<Row>(session, subject, [account, container], { ...common, ...range }))
       for (const row of rows) views.push(viewOf(location, row));
   if (views.length > 0 || name === '') return views;

@@ -8,7 +8,7 @@ import { ignoreUnlessFatal } from '../failures.ts';
 import { hashBlock, merkleHash } from '../hashmap.ts';
 import { checkExamined, hasContent, LocalFile, versionOf } from './local-file.ts';
 import { entryOf, type LocalEntry } from './local-tree.ts';
-import { hasMd5Etag } from './metadata.ts';
+import { hasMd5Etag, permissionsOf } from './metadata.ts';
 import { ignoreUnsupported, PartialFile } from './partial-file.ts';
 import { type Content, temporaryName } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, type SyncRun } from './run.ts';
@@ -245,7 +245,8 @@ export class FileDownload implements Content {
     hashes: readonly string[],
     fill: (partial: PartialFile, complete: ReadonlySet<number>) => Promise<void>,
   ): Promise<void> {
-    const partial = await PartialFile.open(this.path, object.bytes, this.old !== null);
+    // The replacement of an existing file is private until it gets that file's permissions.
+    const partial = await PartialFile.open(this.path, object.bytes, this.old === null ? permissionsOf(object) : 0o600);
     try {
       await fill(partial, await this.resume(partial, hashes));
       await partial.commit(modificationTime(object), this.old?.stats ?? null, this.replaced?.entry.version ?? null);

@@ -127,10 +127,12 @@ export class LocalFile {
     return { bytes: this.bytes, hashes };
   }
 
-  async md5(run: SyncRun): Promise<string> {
-    const md5 = createHash('md5');
-    for (let index = 0; index < countBlocks(this.bytes); index++)
+  async md5(run: SyncRun, advance: Advance): Promise<string> {
+    const [md5, blocks] = [createHash('md5'), countBlocks(this.bytes)];
+    for (let index = 0; index < blocks; index++) {
       await run.withBuffer(async (buffer) => md5.update(await this.readBlock(index, buffer)));
+      advance(1 / blocks);
+    }
     this.checkUnchanged();
     return md5.digest('hex');
   }

@@ -17,6 +17,11 @@ export interface LocalEntry {
   /** `special` is a symbolic link, device, socket or FIFO. A `misnamed` entry has a name that is not UTF-8. */
   kind: 'file' | 'folder' | 'partial' | 'special' | 'misnamed' | 'excluded' | 'unreadable';
   readonly bytes: number;
+  /**
+   * The permission bits that the folders below the root leave effective. Objects record no folder's mode, so a file in
+   * a private folder must itself be recorded as private.
+   */
+  modeMask?: number;
   /** Why the entry is unreadable. It is absent for `lost+found`, which belongs to root and has no data of the user. */
   error?: ArchipelagoError;
 }
@@ -39,6 +44,7 @@ export async function listTree(run: SyncRun, root: string, descends = (_name: st
       await run.checkpoint();
       const ownName = child.toString();
       const entry = examine(run, directory + ownName, above + ownName, isUtf8(child));
+      entry.modeMask = (entry.modeMask ?? 0o777) & (folder.modeMask ?? 0o777);
       entries.push(entry);
       if (entry.kind === 'folder') folders.push(entry);
     }
@@ -59,7 +65,9 @@ function examine(run: SyncRun, path: string, name: string, isValidName: boolean)
 }
 
 export function entryOf(path: string, name: string, stats: Stats): LocalEntry {
-  return { path, name, kind: kindOf(basename(name), stats), bytes: stats.size, version: versionOf(stats) };
+  // Without the search permission, the group or the others reach nothing in a folder.
+  const modeMask = stats.isDirectory() ? 0o700 | ((stats.mode & 0o011) * 0o7) : 0o777;
+  return { path, name, kind: kindOf(basename(name), stats), bytes: stats.size, version: versionOf(stats), modeMask };
 }
 
 function kindOf(name: string, stats: Stats): LocalEntry['kind'] {

@@ -3,8 +3,8 @@ import type { Headers, RemoteObject } from '../container.ts';
 
 export const MTIME = 'x-object-meta-mtime';
 export const SIGNATURE_BYTES = 4;
-/** An MD5 covers the holes and the unchanged blocks too, so it would dominate the delta upload of a larger image. */
-const DEFAULT_MD5_BYTES = 256 << 20;
+/** In octal. s3fs and rclone disagree on the base of the number in the key `mode`. */
+const PERMISSIONS = 'x-object-meta-permissions';
 const USER_PREFIX = 'x-object-meta-';
 const RCLONE_MD5 = 'x-object-meta-md5chksum';
 const S3CMD_ATTRIBUTES = 'x-object-meta-s3cmd-attrs';
@@ -56,14 +56,6 @@ export function hasMd5Etag({ etag, headers }: RemoteObject): boolean {
   return /^[0-9a-f]{32}$/.test(etag) && !String(headers?.etag).startsWith('"');
 }
 
-export function needsMd5(bytes: number, replaced: RemoteObject | null): boolean {
-  return bytes <= DEFAULT_MD5_BYTES || (replaced !== null && hasMd5(replaced));
-}
-
-function hasMd5(object: RemoteObject): boolean {
-  return hasMd5Etag(object) || [RCLONE_MD5, S3CMD_ATTRIBUTES].some((name) => object.headers?.[name] !== undefined);
-}
-
 /**
  * Returns the metadata in which rclone and s3cmd look for an MD5 if the ETag is none. Without it, `s3cmd sync` and
  * `rclone --checksum` take a file of the same size for unchanged.
@@ -77,6 +69,16 @@ export function md5Metadata(md5Hex: string, mtimeMs: number, replaced: RemoteObj
 
 export function fileMetadata(mtimeMs: number): Headers {
   return { [MTIME]: (mtimeMs / 1000).toFixed(6), 'x-object-keep-tags': 'true' };
+}
+
+export const permissionMetadata = (mode: number): Headers => ({
+  [PERMISSIONS]: (mode & 0o777).toString(8).padStart(3, '0'),
+});
+
+/** Returns the mode, before the umask, of a new file for the object. Its owner can always read and write it. */
+export function permissionsOf({ headers }: RemoteObject): number {
+  const stored = String(headers?.[PERMISSIONS]);
+  return /^[0-7]{3}$/.test(stored) ? Number.parseInt(stored, 8) | 0o600 : 0o666;
 }
 
 const base64Of = (hex: string) => btoa(hex.replace(/../g, (byte) => String.fromCharCode(Number.parseInt(byte, 16))));

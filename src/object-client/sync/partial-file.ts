@@ -54,8 +54,8 @@ export class PartialFile {
     this.lock = lock;
   }
 
-  /** The replacement of an existing file is private until it gets that file's permissions. */
-  static async open(destination: string, bytes: number, isReplacement: boolean): Promise<PartialFile> {
+  /** The file gets at most the permissions of `mode`, also if an earlier run has created it. */
+  static async open(destination: string, bytes: number, mode: number): Promise<PartialFile> {
     const path = partialPathOf(destination);
     const lock = await lockPartial(path);
     if (lock === null) throw new ArchipelagoError('in-use', `another \`archipelago sync\` is writing ${destination}`);
@@ -63,9 +63,10 @@ export class PartialFile {
     try {
       const isResumed = await keepIfResumable(path);
       const creation = isResumed ? 0 : constants.O_CREAT | constants.O_EXCL;
-      handle = await open(path, constants.O_RDWR | SAFE_OPEN | creation, isReplacement ? 0o600 : 0o666);
+      handle = await open(path, constants.O_RDWR | SAFE_OPEN | creation, mode);
       await handle.truncate(bytes);
       const resumed = isResumed ? new LocalFile(path, handle.fd) : null;
+      if (resumed !== null) await handle.chmod(resumed.stats.mode & mode).catch(ignoreUnsupported);
       return new PartialFile(destination, handle, resumed, lock);
     } catch (error) {
       lock.release();

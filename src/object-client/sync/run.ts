@@ -17,14 +17,14 @@ export interface SyncOptions {
   readonly isDryRun: boolean;
   /** The server verifies the objects of unchanged files, and damaged ones are uploaded again. */
   readonly verifies: boolean;
-  /** Whether an upload by hashmap stores an MD5 for other clients. The default depends on the file. */
+  /** Whether an upload by hashmap stores an MD5 for other clients, as it does by default. */
   readonly storesMd5?: boolean | undefined;
   readonly excludes?: readonly string[];
   readonly maxDeletions?: number | undefined;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   /** Called before a run that would delete every file of the destination. */
-  confirmEmptying?(deletions: number): Promise<boolean>;
+  confirmEmptying(deletions: number): Promise<boolean>;
   /** Called before renames that would expose what a share hides. Without it, they are left out. */
   confirmExposure?(description: string): Promise<boolean>;
   onProgress(doneBytes: number, totalBytes: number): void;
@@ -119,9 +119,10 @@ export class SyncRun {
         `${destination}: the number of files to delete is ${deletions}, which exceeds --max-delete ${maxDeletions}`,
         { hint: 'nothing was deleted or copied; check the source, or raise the limit' },
       );
-    if (deletions === 0 || keepsFiles || isDryRun || (await confirmEmptying?.(deletions)) !== false) return;
-    throw new ArchipelagoError('cancelled', `${destination} was not emptied`, {
-      hint: 'nothing was deleted or copied',
+    if (deletions === 0 || keepsFiles || isDryRun || (await confirmEmptying(deletions))) return;
+    const cause = `the deletion of its ${plural(deletions, 'file')} was not confirmed`;
+    throw new ArchipelagoError('conflict', `${destination} was not emptied: ${cause}`, {
+      hint: 'nothing was deleted or copied; check that the source is complete and mounted, or pass --yes to confirm',
     });
   }
 

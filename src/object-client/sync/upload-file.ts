@@ -6,7 +6,7 @@ import type { Container, Headers, RemoteObject } from '../container.ts';
 import { isFatal } from '../failures.ts';
 import { hashBlock, isSameContent, md5Of, merkleHash } from '../hashmap.ts';
 import { type FileVersion, hasContent, isSameVersion, LocalFile, versionOf } from './local-file.ts';
-import { fileMetadata, md5Metadata, metadataAfterChange, metadataOf, needsMd5 } from './metadata.ts';
+import { fileMetadata, md5Metadata, metadataAfterChange, metadataOf, permissionMetadata } from './metadata.ts';
 import type { Content } from './renames.ts';
 import { type Advance, PARALLEL_BLOCKS, type SyncRun } from './run.ts';
 import { SMALL_FILE_BYTES, uploadByHashmap } from './upload-steps.ts';
@@ -17,6 +17,8 @@ interface Upload {
   readonly bytes: number;
   /** The object that has the name now. */
   readonly existing: RemoteObject | null;
+  /** See `LocalEntry`. */
+  readonly modeMask?: number | undefined;
   /** See `SyncOptions`. */
   readonly verifies: boolean;
 }
@@ -35,6 +37,7 @@ export class FileUpload implements Content {
   existing: RemoteObject | null;
   private readonly run: SyncRun;
   private readonly container: Container;
+  private readonly modeMask: number;
   private readonly verifies: boolean;
   private readonly advance: Advance;
   private hashed: { readonly hashmap: Hashmap; readonly version: FileVersion } | null = null;
@@ -49,6 +52,7 @@ export class FileUpload implements Content {
     this.name = upload.name;
     this.bytes = upload.bytes;
     this.existing = upload.existing;
+    this.modeMask = upload.modeMask ?? 0o777;
     this.verifies = upload.verifies;
     this.advance = advance;
   }
@@ -80,7 +84,7 @@ export class FileUpload implements Content {
       if (!isSameVersion(file.stats, this.hashed!.version)) throw file.changedError();
       await this.loadHeaders();
       if (this.existing?.isFolderMarker === false) return this.headersOf(file);
-      return { ...(await metadataAfterRename(origin, this.name)), ...fileMetadata(file.stats.mtimeMs) };
+      return { ...(await metadataAfterRename(origin, this.name)), ...this.attributesOf(file) };
     });
   }
 
@@ -117,7 +121,7 @@ export class FileUpload implements Content {
     return stored?.bytes === file.bytes && isSameContent(stored, await this.hash(file));
   }
 
-  /** Hashing counts as the first half of the work. */
+  /** Hashing counts as the first half of the work, and the MD5 as a quarter. */
   private async hash(file: LocalFile): Promise<Hashmap> {
     if (this.hashed !== null && isSameVersion(this.hashed.version, file.stats)) return this.hashed.hashmap;
     const { maxHashmapBytes } = this.container;
@@ -157,7 +161,7 @@ export class FileUpload implements Content {
       putHashmap: () => this.container.putHashmap(this.name, hashmap, headers, this.run.options.verifies),
       sendBlock: async (index, missingBlocks) => {
         await this.run.withBuffer((buffer) => this.sendBlock(file, index, hashmap.hashes[index]!, buffer));
-        this.advance(1 / missingBlocks / 2);
+        this.advance(1 / missingBlocks / (this.needsMd5(file) ? 4 : 2));
       },
       checkUnchanged: () => file.checkUnchanged(),
     });
@@ -191,18 +195,22 @@ export class FileUpload implements Content {
     await this.loadHeaders();
     const replaced = this.existing?.isFolderMarker === false ? this.existing : null;
     if (replaced !== null && this.repaired !== null && isSameVersion(this.repaired, file.stats))
-      return { ...metadataOf(replaced), ...fileMetadata(file.stats.mtimeMs) };
+      return { ...metadataOf(replaced), ...this.attributesOf(file) };
+    const md5 = this.needsMd5(file) && (await file.md5(this.run, (fraction) => this.advance(fraction / 4)));
     return {
       ...(replaced && metadataAfterChange(replaced, await file.readSignature())),
-      ...(this.needsMd5(file, replaced) && md5Metadata(await file.md5(this.run), file.stats.mtimeMs, replaced)),
-      ...fileMetadata(file.stats.mtimeMs),
+      ...(md5 && md5Metadata(md5, file.stats.mtimeMs, replaced)),
+      ...this.attributesOf(file),
     };
   }
 
+  private attributesOf({ stats }: LocalFile): Headers {
+    return { ...fileMetadata(stats.mtimeMs), ...permissionMetadata(stats.mode & this.modeMask) };
+  }
+
   /** The ETag of a small file is its MD5. */
-  private needsMd5({ bytes }: LocalFile, replaced: RemoteObject | null): boolean {
-    if (bytes <= SMALL_FILE_BYTES) return false;
-    return this.run.options.storesMd5 ?? needsMd5(bytes, replaced);
+  private needsMd5({ bytes }: LocalFile): boolean {
+    return bytes > SMALL_FILE_BYTES && this.run.options.storesMd5 !== false;
   }
 }
 

@@ -91,7 +91,7 @@ class FolderUpload {
     for (const entry of this.entries.values()) reportUnsupported(run, entry);
     const files = [...this.entries]
       .filter(([, { kind }]) => kind === 'file')
-      .map(([name, { path, bytes }]) => ({ path, name, bytes, existing: objects.get(name) ?? null, verifies }));
+      .map(([name, entry]) => ({ ...entry, name, existing: objects.get(name) ?? null, verifies }));
     const differing = await run.compare(files, (file, advance) => new FileUpload(run, container, file, advance));
     const { changed, extraneous, replaced, origins, withheld } = await this.plan(differing);
     await warnOfLeftovers(run, container, { name: this.prefix.slice(0, -1) }, changed);

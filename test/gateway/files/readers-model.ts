@@ -309,7 +309,7 @@ class World {
 
   private async runQueue(add: (queue: UploadQueue) => void, decision: Decision): Promise<void> {
     const idle = Promise.withResolvers<void>();
-    const hashFile = (file: File) => digestFile({ file, withMd5: true, readsTwice: false }, () => {});
+    const hashFile = (file: File) => digestFile({ file, readsTwice: false }, () => {});
     const tools = { session: this.session, send: this.box.deliver, hash: hashFile, pause: async () => {} };
     const queue = new UploadQueue(tools, () =>
       queueMicrotask(() => {

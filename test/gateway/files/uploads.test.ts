@@ -35,7 +35,7 @@ async function setUp(user = 'demo:dora') {
     session: { account: user.split(':')[0], maxHashes: 100, info: {} } as Session,
     // As in a browser, an unreadable body is a network error.
     send: (request) => network.fault(request, () => deliver(request)).catch(() => null),
-    hash: (file, { withMd5, onProgress }) => digestFile({ file, withMd5, readsTwice: false }, onProgress),
+    hash: (file, { onProgress }) => digestFile({ file, readsTwice: false }, onProgress),
     pause: async () => {},
   };
   let onIdle = () => {};
@@ -148,7 +148,7 @@ describe.each(SIZES)('the upload of a %s file', (_, content) => {
     await decide('replace');
     const metadataOf = async (name: string) =>
       Object.entries((await request('HEAD', `box/${name}`)).headers)
-        .filter(([key]) => /meta|^content|etag/.test(key))
+        .filter(([key]) => /meta|^content|etag/.test(key) && !key.endsWith('-permissions'))
         .sort();
     expect(await metadataOf('b.txt')).toEqual(await metadataOf('a.txt'));
     expect(await metadataOf('b.txt')).toContainEqual(['x-object-meta-os', 'debian']);
@@ -248,7 +248,7 @@ describe('the upload queue', () => {
   it('detects a change by a second pass where the browser does not report it', async () => {
     for (const later of ['old', 'new', 'ol', 'older']) {
       const file = Object.assign(new Blob(['old']), { stream: () => new Blob([...later]).stream() });
-      const digests = await digestFile({ file, withMd5: false, readsTwice: true }, () => {});
+      const digests = await digestFile({ file, readsTwice: true }, () => {});
       expect(digests !== null, later).toBe(later === 'old');
     }
   });

@@ -1,7 +1,7 @@
 /** The `archipelago objects` commands of tenants. Their implementations are imported lazily. */
 import { type Command, Option } from 'commander';
 import { ArchipelagoError, plural } from '../../../base/index.ts';
-import { parseLocation } from '../../../object-client/location.ts';
+import { parseListedLocation, parseLocation } from '../../../object-client/location.ts';
 import type { ChangeOptions } from '../../../object-client/objects/change.ts';
 import type { ContainerView, ObjectView } from '../../../object-client/objects/list.ts';
 import type { ClientSession } from '../../../object-client/session.ts';
@@ -66,7 +66,7 @@ function addListCommand(objects: Command, session: CliSession): void {
           return { json: views, text: options.json ? '' : containerTable(views) + (await usageFooter(gateway, name)) };
         });
       }
-      const location = parseLocation(path);
+      const location = parseListedLocation(path);
       const views = await connected(clock, (gateway) => listObjects(gateway, location, { hasVersions, isShallow }));
       return { json: views, text: options.json ? '' : objectTable(views, hasVersions) };
     },
@@ -124,14 +124,14 @@ function addChangeCommands(objects: Command, session: CliSession): void {
     local: true,
     examples: ['objects rm object:/demo/images/old.raw', 'objects rm object:/demo/photos/2019 --recursive'],
     async run(call) {
-      for (const path of call.rest) parseLocation(path);
+      for (const path of call.rest) parseListedLocation(path);
       if (call.rest.length > 1 && call.options.versionId !== undefined)
         throw new ArchipelagoError('invalid-argument', '--version-id names a version of one object', {
           hint: 'give one path',
         });
       const { removeObjects } = await import('../../../object-client/objects/change.ts');
       return removeEach(call, async (path) => {
-        const location = parseLocation(path);
+        const location = parseListedLocation(path);
         const endsShares = call.options.endShares === true;
         const deleted = await change('Deleting', call, (gateway, options) =>
           removeObjects(gateway, location, { ...options, endsShares }),

@@ -28,8 +28,9 @@ export function addLoginCommands(program: Command, session: CliSession): void {
     summary: 'Store the URL of an object gateway and your key',
     details:
       'The URL is that of the object gateway or of the files page. ' +
-      'The command asks for the user and the key, unless they are in $ST_USER and $ST_KEY. Without a terminal, it ' +
-      'reads them as lines of standard input. It verifies the key, and replaces ~/.config/archipelago/login.json, ' +
+      'The command asks for the user and the key, unless they are in $ST_USER and $ST_KEY, and $ST_AUTH names no ' +
+      'other site. Without a terminal, it reads them as lines of standard input. ' +
+      'It verifies the key, and replaces ~/.config/archipelago/login.json, ' +
       'which only you can read. $ST_AUTH, $ST_USER and $ST_KEY take precedence over that file.',
     options: [
       new Option('--user <account:user>', 'the user (default: $ST_USER)'),
@@ -98,7 +99,7 @@ const isUnencrypted = (url: URL) => url.protocol === 'http:' && !isLoopback(url.
 async function readUserAndKey(url: string, options: LoginFlags): Promise<{ user: string; key: string }> {
   const exported = httpUrl(process.env.ST_AUTH ?? '');
   // A shell may still have the key of another site.
-  const isForeign = exported !== null && endpointOf(exported) !== url && process.stdin.isTTY;
+  const isForeign = exported !== null && endpointOf(exported) !== url;
   const { ST_USER, ST_KEY }: NodeJS.ProcessEnv = isForeign ? {} : process.env;
   const user = options.user ?? ST_USER;
   const key = options.keyStdin || (ST_USER && user !== ST_USER) ? undefined : ST_KEY;

@@ -36,12 +36,12 @@ export function addSyncCommand(program: Command, session: CliSession): void {
     options: [
       new Option('--delete', 'finally delete what the source folder does not have, unless anything has failed'),
       new Option('--max-delete <count>', 'fail without a change if more files would be deleted').argParser(parseCount),
-      new Option('--yes', 'do not ask on a terminal before --delete empties the destination'),
+      new Option('--yes', 'let --delete empty the destination without a question'),
       new Option('--expose', 'also upload the renames that open hidden files to more readers'),
       repeatable('--exclude <glob>', 'neither copy nor delete the matching files and folders'),
       new Option('--dry-run', 'list the changes without making them'),
       new Option('--verify', 'repair damaged objects of unchanged files in a folder, as for a single file'),
-      new Option('--md5', 'store the MD5 that s3cmd and rclone compare, also for uploads above 256M'),
+      new Option('--md5', 'store the MD5 that s3cmd and rclone compare (default)'),
       new Option('--no-md5', 'store no MD5 for uploads above 1M, which saves a second read'),
       progressOption(),
     ],
@@ -80,7 +80,7 @@ export function addSyncCommand(program: Command, session: CliSession): void {
           async confirmEmptying(deletions) {
             const [from, to] = args.map(visible);
             const question = `${from} has none of the files in ${to}. Delete ${plural(deletions, 'file')}?`;
-            return !isInteractive || ask(question, signal);
+            return options.yes === true || (isInteractive && ask(question, signal));
           },
           async confirmExposure(description) {
             const text = description.split('\n').map(visible).join('\n');

@@ -8,25 +8,24 @@ import { SIGNATURE_BYTES } from '../../../../object-client/sync/metadata.ts';
 export interface Digests extends Hashmap {
   /** The length of each block without its trailing zeros. */
   readonly lengths: readonly number[];
-  readonly md5: string | null;
+  readonly md5: string;
   /** The first bytes, in hex. */
   readonly signature: string;
 }
 
 export interface DigestRequest {
   readonly file: Blob;
-  readonly withMd5: boolean;
   /** For a browser that does not report a change of the file. Two equal passes show that it had this content. */
   readonly readsTwice: boolean;
 }
 
 /** Returns null if the file has changed or is unreadable. */
 export async function digestFile(
-  { file, withMd5, readsTwice }: DigestRequest,
+  { file, readsTwice }: DigestRequest,
   onProgress: (fraction: number) => void,
 ): Promise<Digests | null> {
-  if (!readsTwice) return readDigests(file, withMd5, onProgress);
-  const first = await readDigests(file, withMd5, (fraction) => onProgress(fraction / 2));
+  if (!readsTwice) return readDigests(file, onProgress);
+  const first = await readDigests(file, (fraction) => onProgress(fraction / 2));
   // A failed read counts as a change.
   const isSame =
     first && (await hasContent(file, first, (fraction) => onProgress((1 + fraction) / 2)).catch(() => false));
@@ -58,9 +57,9 @@ async function hasContent(file: Blob, { bytes, hashes }: Hashmap, onProgress: (f
   }
 }
 
-async function readDigests(file: Blob, withMd5: boolean, onProgress: (fraction: number) => void) {
+async function readDigests(file: Blob, onProgress: (fraction: number) => void) {
   const count = countBlocks(file.size);
-  const whole = withMd5 ? md5.create() : null;
+  const whole = md5.create();
   const digests = { bytes: file.size, hashes: [] as string[], lengths: [] as number[], signature: '' };
   let next = readRange(file, 0, BLOCK_BYTES);
   for (let index = 0; index < count; index++) {
@@ -69,12 +68,12 @@ async function readDigests(file: Blob, withMd5: boolean, onProgress: (fraction: 
     if (index + 1 < count) next = readRange(file, (index + 1) * BLOCK_BYTES, BLOCK_BYTES);
     if (index === 0) digests.signature = bytesToHex(block.subarray(0, SIGNATURE_BYTES));
     const { length } = trimZeros(block);
-    whole?.update(block);
+    whole.update(block);
     digests.lengths.push(length);
     digests.hashes.push(bytesToHex(await hashBytes(block.subarray(0, length))));
     onProgress((index + 1) / count);
   }
-  return (await next) && { ...digests, md5: whole && bytesToHex(whole.digest()) };
+  return (await next) && { ...digests, md5: bytesToHex(whole.digest()) };
 }
 
 /** Returns null if the file has changed or is unreadable. */

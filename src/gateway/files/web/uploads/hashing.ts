@@ -8,7 +8,7 @@ const REPORTS_CHANGES = navigator.userAgent.includes('Chrome/');
 
 const idle: Worker[] = [];
 
-export const hashInWorker: UploadTools['hash'] = async (file, { withMd5, signal, onProgress }) => {
+export const hashInWorker: UploadTools['hash'] = async (file, { signal, onProgress }) => {
   signal.throwIfAborted();
   const worker = idle.pop() ?? startWorker('hash-worker');
   const { promise, resolve, reject } = Promise.withResolvers<Digests | null>();
@@ -16,7 +16,7 @@ export const hashInWorker: UploadTools['hash'] = async (file, { withMd5, signal,
   signal.addEventListener('abort', abort);
   worker.onmessage = ({ data }) => (typeof data === 'number' ? onProgress(data) : resolve(data));
   worker.onerror = () => reject(new Error('The page could not prepare the file. Try again, or reload the page.'));
-  worker.postMessage({ file, withMd5, readsTwice: !REPORTS_CHANGES } satisfies DigestRequest);
+  worker.postMessage({ file, readsTwice: !REPORTS_CHANGES } satisfies DigestRequest);
   try {
     const digests = await promise;
     idle.push(worker);

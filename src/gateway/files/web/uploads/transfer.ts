@@ -13,7 +13,6 @@ import {
   MTIME,
   md5Metadata,
   metadataAfterChange,
-  needsMd5,
 } from '../../../../object-client/sync/metadata.ts';
 import { SMALL_FILE_BYTES, uploadByHashmap } from '../../../../object-client/sync/upload-steps.ts';
 import { formatBytes } from '../../../web/format.ts';
@@ -54,10 +53,7 @@ export interface UploadTools {
    * because the user must learn whether the file was stored.
    */
   send(request: UploadRequest, signal: AbortSignal): Promise<Response | null>;
-  hash(
-    file: File,
-    options: { withMd5: boolean; signal: AbortSignal; onProgress(fraction: number): void },
-  ): Promise<Digests | null>;
+  hash(file: File, options: { signal: AbortSignal; onProgress(fraction: number): void }): Promise<Digests | null>;
   /** Rejects if `signal` is aborted. */
   pause(ms: number, signal: AbortSignal): Promise<void>;
 }
@@ -172,8 +168,8 @@ export class Transfer {
     // A changed image keeps its size, and the question should not wait until it is hashed.
     const hasSameTime = Math.abs(1000 * Number(object.headers?.[MTIME]) - lastModified) < 1000;
     if (size > 16 * BLOCK_BYTES && !hasSameTime && this.digests === null) return false;
-    const { md5, hashes } = await this.hash(object);
-    if (md5 !== null && hasMd5Etag(object)) return md5 === object.etag;
+    const { md5, hashes } = await this.hash();
+    if (hasMd5Etag(object)) return md5 === object.etag;
     const stored = await this.storedHashmap(object.name);
     return stored?.bytes === size && stored.hashes.every((hash, index) => hash === hashes[index]);
   }
@@ -189,9 +185,8 @@ export class Transfer {
     }
   }
 
-  private async hash(replaced: RemoteObject | null): Promise<Digests> {
+  private async hash(): Promise<Digests> {
     this.digests ??= await this.tools.hash(this.file, {
-      withMd5: needsMd5(this.file.size, replaced),
       signal: this.cancellation.signal,
       onProgress: (fraction) => this.report({ fraction }),
     });
@@ -202,7 +197,7 @@ export class Transfer {
   private async write(name: string, replaced: RemoteObject | null): Promise<void> {
     const { size, lastModified } = this.file;
     if (size > SMALL_FILE_BYTES) this.report({ stage: 'hashing' });
-    const digests = await this.hash(replaced);
+    const digests = await this.hash();
     const previous = replaced?.isFolderMarker === false ? replaced : null;
     const headers = {
       ...(previous && metadataAfterChange(previous, digests.signature)),
@@ -210,11 +205,10 @@ export class Transfer {
       ...conditionsFor(replaced),
       ...(this.isHidden && HIDING),
     };
-    if (size <= SMALL_FILE_BYTES) return this.sendWhole(name, { ...headers, etag: digests.md5! });
+    if (size <= SMALL_FILE_BYTES) return this.sendWhole(name, { ...headers, etag: digests.md5 });
     // A hashmap that the server has to compute also makes the object's blocks available to the upload.
     if (previous?.merkleHash === null) await this.storedHashmap(name);
-    const checksums = digests.md5 !== null && md5Metadata(digests.md5, lastModified, previous);
-    await this.sendBlocks(name, digests, { ...headers, ...checksums });
+    await this.sendBlocks(name, digests, { ...headers, ...md5Metadata(digests.md5, lastModified, previous) });
   }
 
   private async sendWhole(name: string, headers: Headers): Promise<void> {
