@@ -1,6 +1,7 @@
 /** The ACLs of buckets and objects. */
 import * as core from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
+import { requireBucketName } from './contexts.ts';
 import { readDocument } from './documents.ts';
 import { S3Error } from './errors.ts';
 import { aclInDocument, aclInHeaders, isPublicObject, renderAcl } from './grants.ts';
@@ -74,5 +75,7 @@ async function readAcl(request: S3Request, context: core.RequestContext): Promis
   if ((inHeaders === undefined) === (document.byteLength === 0))
     throw new S3Error('InvalidRequest', 'The ACL must be either in the headers or in the body.');
   await core.confirmAuthorized(context);
-  return inHeaders ?? aclInDocument(parseXml(document, ROOT), account);
+  const acl = inHeaders ?? aclInDocument(parseXml(document, ROOT), account);
+  if (acl !== 'private' && acl !== 'indirect') await requireBucketName(context);
+  return acl;
 }

@@ -55,6 +55,7 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
     if (grantsNothing) return next(request, context);
     throw invalid('Only objects and folders can be shared. For a whole container, use X-Container-Read and -Write.');
   }
+  await core.checkShareEntries(context, sharing.grants);
   if (!grantsNothing) sharing = { ...sharing, ...(await core.accessFence(context)) };
   if (method !== 'POST') {
     if (query.get('delimiter') && !grantsNothing) throw invalid('A copy of a folder cannot share it. Use POST.');

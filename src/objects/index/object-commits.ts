@@ -199,7 +199,7 @@ export class ObjectCommits {
     const { generation, conditions, inPlace, writer, needsShare, policyRevision } = request;
     const { container, object } = state;
     if (!step.isOpen(generation)) return refusal('closed');
-    if (needsShare && !isWritableByShare(step, key, writer!)) return refusal('revoked');
+    if (needsShare && !isWritableByShare(step, key, writer!, needsShare === 'own')) return refusal('revoked');
     if (container === null) return refusal('no-container');
     if (container.configurations?.policy !== policyRevision) return refusal('policy-changed');
     if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');

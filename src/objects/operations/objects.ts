@@ -152,7 +152,8 @@ export function writerOf(
   if (principal.identity === null || principal.temporaryUrl !== null) return common;
   const writer = writerName(principal.identity);
   const needsShare = found.sharing !== undefined && verdictOf(withoutShares(context), 'write') === 'forbidden';
-  return { writer, ...common, ...(needsShare && { needsShare }), ...(sharing && { sharing }) };
+  const share = principal.identity.needsOwnShare ? 'own' : true;
+  return { writer, ...common, ...(needsShare && { needsShare: share }), ...(sharing && { sharing }) };
 }
 
 /** A manifest would extend a temporary URL to other objects. */

@@ -9,7 +9,7 @@ import { MAX_NAME_BYTES } from '../core/records.ts';
 import { objectsIn } from '../packed-list.ts';
 import { confinedBucket } from '../policy/restrictions.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
-import { type Access, accessOf, audiencesOf, formatGrants, type Reader } from '../sharing/grants.ts';
+import { type Access, accessOf, audiencesOf, formatGrants, readerOf } from '../sharing/grants.ts';
 import { formatLink, type Link, parseLink } from '../sharing/links.ts';
 import { type ContainerContext, inPages, listOnly } from './containers.ts';
 import {
@@ -49,8 +49,6 @@ export interface SharingView {
 export function newLink(terms: Omit<Link, 'token'>): string {
   return formatLink({ token: randomBytes(TOKEN_BYTES).toString('hex'), ...terms });
 }
-
-const readerOf = ({ account, user }: Identity): Reader => ({ account, user });
 
 /** Revoking the link also ends the public ACL, so that the object is private afterwards. */
 export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {

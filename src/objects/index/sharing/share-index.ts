@@ -273,7 +273,7 @@ export class ShareIndex {
     await this.inBatches({ account, container }, paths, change);
   }
 
-  private async inBatches(
+  async inBatches(
     { account, container }: ContainerName,
     paths: SharedPath[],
     change: (step: Step, key: ObjectKey) => void,

@@ -142,10 +142,11 @@ export function removePath(step: Step, clock: Clock, key: ObjectKey): void {
 }
 
 /** `writer` is `ACCOUNT:USER`. */
-export function isWritableByShare(step: Step, key: ObjectKey, writer: string): boolean {
+export function isWritableByShare(step: Step, key: ObjectKey, writer: string, needsOwnShare: boolean): boolean {
   const [account = '', user = ''] = writer.split(':');
   const share = findShare(step, key, pathsAbove(key.name));
-  return accessOf(share?.grants ?? [], audiencesOf({ account, user }, ownerHeaders(step, key.account))) === 'write';
+  const reader = { account, user, ...(needsOwnShare && { needsOwnShare }) };
+  return accessOf(share?.grants ?? [], audiencesOf(reader, ownerHeaders(step, key.account))) === 'write';
 }
 
 /** Keeps an audience entry for each member of the account's groups. */

@@ -13,7 +13,7 @@ import { type ByteRange, MANIFEST_HEADER, MANIFEST_LIMITS, md5Of, parseDynamicMa
 import type { ObjectRecord } from '../../core/records.ts';
 import type { Segment } from '../../data/stored-object.ts';
 import { objectsIn } from '../../packed-list.ts';
-import type { Reader } from '../../sharing/grants.ts';
+import { type Reader, readerOf } from '../../sharing/grants.ts';
 import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
 import { readPages } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
@@ -97,7 +97,7 @@ async function sharedReader(context: RequestContext, container: string, prefix: 
   const { found, principal } = await openOther(context, 'read', { account, container, name: prefix });
   const path = found.sharing?.share?.name;
   if (path === undefined || !prefix.startsWith(path.replace(/\/?$/, '/'))) throw new ObjectError('forbidden', account);
-  return { account: principal.identity!.account, user: principal.identity!.user };
+  return readerOf(principal.identity!);
 }
 
 async function survey(reader: RequestContext<ObjectKey>, list: ListPage) {
