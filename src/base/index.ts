@@ -155,6 +155,7 @@ export {
   type ReaderRight,
   readersBeyond,
 } from './reader-lists.ts';
+export { describeAccess, describeCause, describeLimits, describeReader, describeReaders } from './reader-texts.ts';
 export { refuseReplaced, replacedError } from './replaced.ts';
 export { Semaphore } from './semaphore.ts';
 export { MAX_TRUST_FILE_BYTES, readSmallFile, readSmallInput } from './small-input.ts';

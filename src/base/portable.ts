@@ -14,6 +14,7 @@ export {
   type ReaderRight,
   readersBeyond,
 } from './reader-lists.ts';
+export { describeAccess, describeCause, describeLimits, describeReader, describeReaders } from './reader-texts.ts';
 export { Semaphore } from './semaphore.ts';
 export { abbreviate, plural, withoutTrailingSlashes } from './text.ts';
 export type {

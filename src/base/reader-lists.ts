@@ -1,9 +1,7 @@
 /** The answer to "who can read this?", as the gateway computes it and clients receive it. See ADR 77. */
 
-/**
- * `versions` reads old versions, `list` lists the whole bucket, and `manage` sets ACLs, which only a policy can allow.
- */
-export type ReaderRight = 'read' | 'versions' | 'list' | 'write' | 'delete' | 'manage';
+/** `versions` reads old versions, and `list` lists the whole bucket. `other` is any further action of a policy. */
+export type ReaderRight = 'read' | 'versions' | 'list' | 'write' | 'delete' | 'other';
 
 export type ReaderCause = 'share' | 'link' | 'swift-acl' | 'bucket-acl' | 'object-acl' | 'policy' | 'temporary-url';
 
@@ -34,6 +32,8 @@ export type ReaderLimit =
   | { readonly kind: 'names'; readonly effect: 'Allow' | 'Deny'; readonly patterns: readonly string[] }
   /** The request must have a `Referer` of this host, which any client can send. */
   | { readonly kind: 'referrer'; readonly host: string }
+  /** The object is a manifest, and a download also needs access to its segments. */
+  | { readonly kind: 'segments' }
   /** The link serves nothing until the move of its folder has finished. */
   | { readonly kind: 'move' };
 
@@ -53,18 +53,23 @@ export interface ListedReader extends Party {
   readonly limits?: readonly ReaderLimit[];
 }
 
-/** The readers of one name, besides the admins of its account and superusers. */
-export interface ReaderList {
+/** Neither list has the admins of the account or superusers. */
+interface Readers {
   readonly readers: readonly ListedReader[];
+  /** The readers whom a Deny leaves no right. They return when the policy changes. */
+  readonly denied: readonly ListedReader[];
+}
+
+/** The readers of one name. */
+export interface ReaderList extends Readers {
   /** The path whose share decides, or null. That share may admit no user. */
   readonly sharedBy: string | null;
 }
 
 /** The readers that the settings of one place add: of an object or folder, a bucket (no `name`), or the account. */
-export interface OpenPath {
+export interface OpenPath extends Readers {
   readonly bucket: string;
   readonly name: string;
-  readonly readers: readonly ListedReader[];
   /** The path has a share of its own, which hides it from the shares and links above it. */
   readonly hasShare?: true;
   /** The object ACL is that of an old version, and opens it once it is current again. */
@@ -73,6 +78,10 @@ export interface OpenPath {
 
 export interface OpenPathPage {
   readonly paths: readonly OpenPath[];
+  /** The account's groups, in the first page. */
+  readonly groups?: readonly { readonly name: string; readonly members: readonly string[] }[];
+  /** In the first page: an account in a share or group means its admins, instead of all its users. */
+  readonly hasAdminShares?: boolean;
   /** What the listing has not examined. */
   readonly unlisted: readonly string[];
   /** The marker of the next page, or null. */

@@ -1,11 +1,12 @@
 /** The ACLs of buckets and objects. */
+import { describeCause, describeReader, type ListedReader, shortList } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import type { HttpResponse } from '../object-http/exchange.ts';
 import { requireBucketName } from './contexts.ts';
 import { readDocument } from './documents.ts';
 import { S3Error } from './errors.ts';
 import { aclInDocument, aclInHeaders, isPublicObject, renderAcl } from './grants.ts';
-import { bucketRoutes, empty, objectRoutes, type S3Request } from './request.ts';
+import { bucketRoutes, empty, headerOf, objectRoutes, type S3Request } from './request.ts';
 import { selectVersion, updateVersion, versionHeaders } from './versions.ts';
 import { parseXml } from './xml-input.ts';
 import { xmlResponse } from './xml-output.ts';
@@ -65,7 +66,26 @@ async function putObjectAcl(request: S3Request, opened: core.ObjectContext): Pro
   const acl = await readAcl(request, opened);
   const context = core.withConditionValues(opened, { 's3:x-amz-acl': acl === 'indirect' ? 'private' : acl });
   const access = acl === 'indirect' ? acl : isPublicObject(acl) ? 'public' : 'private';
-  return empty(200, await updateVersion(request, context, (version) => core.setObjectAccess(context, version, access)));
+  // s3cmd sends the source's ACL as a document after each copy, which must neither fail nor end a share.
+  const isStrict = headerOf(request, 'x-amz-acl') === 'private';
+  const headers = await updateVersion(request, context, async (version) => {
+    const changed = await core.setObjectAccess(context, version, access);
+    if (isStrict) refuseRemaining(await core.endNamedAccess(context, changed));
+    return changed;
+  });
+  return empty(200, headers);
+}
+
+function refuseRemaining(readers: readonly ListedReader[] | 'unnamed'): void {
+  if (readers.length === 0) return;
+  const describe = (reader: ListedReader) =>
+    `${describeReader(reader)} (${describeCause(reader)}${reader.path && ` of ${reader.path}`})`;
+  const names = readers === 'unnamed' ? 'others' : shortList([...new Set(readers.map(describe))]);
+  throw new S3Error(
+    'InvalidBucketState',
+    `The object's own ACL is private now, but it can still be read by ${names}. End that access where it is set, or ` +
+      'hide the object from its folder with `archipelago share PATH --read .none`.',
+  );
 }
 
 async function readAcl(request: S3Request, context: core.RequestContext): Promise<core.CannedAcl | 'indirect'> {

@@ -19,6 +19,7 @@ import { handleMove, isMoveCheck, isMoveRequest } from './moves.ts';
 import { handleObject, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isCopy, isReading, type SwiftRequest } from './parsing.ts';
 import { handleLink, LINK_PREFIX } from './public-links.ts';
+import { handleReaderLists } from './reader-lists.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
 import { handleSearch } from './search.ts';
 import { handleSession, SESSION_PATH } from './sessions.ts';
@@ -211,6 +212,7 @@ export class Swift implements http.ProtocolHandler {
     const response =
       refuseUnsupported(request, resource, context.wallMs) ??
       handleTrash(request, context) ??
+      handleReaderLists(request, context) ??
       handleSearch(request, context) ??
       withSharing(request, context, dispatch);
     return isSignedWith === null ? response : temporaryUrlResponse(await response, request, resource.name!);

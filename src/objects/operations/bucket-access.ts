@@ -51,7 +51,7 @@ export function getBucketAcl(context: ContainerContext): CannedAcl {
   return canned ?? (read.some(namesAnyAccount) ? 'authenticated-read' : 'private');
 }
 
-/** Also removes the public entries of the container ACLs. Those for named users stay, because S3 does not show them. */
+/** Also removes the public entries of the container ACLs, and for `private` all of them. */
 export async function putBucketAcl(opened: ContainerContext, acl: CannedAcl): Promise<void> {
   const { account, container } = opened.resource;
   const requested = withConditionValues(opened, { 's3:x-amz-acl': acl });
@@ -60,8 +60,8 @@ export async function putBucketAcl(opened: ContainerContext, acl: CannedAcl): Pr
   const headers: Record<string, string> = { ...cannedAclHeaders(acl) };
   for (const action of ['read', 'write'] as const) {
     const entries = aclOf(headersOf(context), action);
-    if (entries.some(isPublicEntry))
-      headers[`x-container-${action}`] = entries.filter((entry) => !isPublicEntry(entry)).join(',');
+    const kept = acl === 'private' ? [] : entries.filter((entry) => !isPublicEntry(entry));
+    if (kept.join() !== entries.join()) headers[`x-container-${action}`] = kept.join();
   }
   unlessRefused(await context.core.index.changeContainer({ account, container, headers, mayCreate: false }));
 }

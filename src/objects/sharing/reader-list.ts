@@ -11,7 +11,7 @@ import type { ObjectAttributes } from '../core/attributes.ts';
 import { aclOf } from '../core/headers.ts';
 import type { Headers } from '../core/records.ts';
 import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
-import type { BucketPermission } from '../policy/permissions.ts';
+import { type BucketPermission, PERMISSIONS } from '../policy/permissions.ts';
 import { ANYONE, type Policy } from '../policy/policy.ts';
 import { type PolicyTarget, type Reach, statementsReaching } from '../policy/reach.ts';
 import { admitsUsers, audienceOf, EVERY_USER, GROUP_HEADER, isName } from './grants.ts';
@@ -34,47 +34,65 @@ export interface BucketAccess {
   readonly hasAdminShares: boolean;
 }
 
-const PERMISSIONS_OF: Record<ReaderRight, readonly BucketPermission[]> = {
-  read: ['s3:GetObject'],
-  versions: ['s3:GetObjectVersion'],
-  list: ['s3:ListBucket'],
-  write: ['s3:PutObject'],
-  delete: ['s3:DeleteObject'],
-  manage: ['s3:PutObjectAcl', 's3:PutBucketAcl'],
-};
-const RIGHTS = Object.keys(PERMISSIONS_OF) as ReaderRight[];
+type Reaching = ReadonlyMap<ReaderRight, readonly Reach[]>;
+
+const NAMED_RIGHTS = {
+  read: 's3:GetObject',
+  versions: 's3:GetObjectVersion',
+  list: 's3:ListBucket',
+  write: 's3:PutObject',
+  delete: 's3:DeleteObject',
+} as const;
+const OTHER_PERMISSIONS = (Object.keys(PERMISSIONS) as BucketPermission[]).filter(
+  (permission) => !Object.values<string>(NAMED_RIGHTS).includes(permission),
+);
+const RIGHTS = [...Object.keys(NAMED_RIGHTS), 'other'] as ReaderRight[];
 const CHANGING = ['write', 'delete'] as const;
 const ANY_CLIENT: Party = { kind: 'anyone', name: '' };
 const ANY_USER: Party = { kind: 'users', name: '' };
 
 /** `attributes` are those of the object's version, with its ACL and tags. */
 export function readersOfObject(bucket: BucketAccess, name: string, attributes?: ObjectAttributes): ListedReader[] {
-  return readersOf(bucket, { container: bucket.container, name, isFolder: false, attributes });
+  return listReaders(bucket, objectTarget(name, attributes)).readers;
 }
 
 /** Returns the readers of the objects below `prefix` that have no share, link or ACL of their own. */
 export function readersOfFolder(bucket: BucketAccess, prefix: string): ListedReader[] {
-  return readersOf(bucket, { container: bucket.container, name: prefix, isFolder: true });
+  return listReaders(bucket, folderTarget(prefix)).readers;
 }
 
-function readersOf(bucket: BucketAccess, target: PolicyTarget): ListedReader[] {
-  const { name, attributes } = target;
-  const reaching = new Map(
-    RIGHTS.map((right) => [
-      right,
-      PERMISSIONS_OF[right].flatMap((each) => statementsReaching(bucket.policy, target, each)),
-    ]),
+export interface ReaderTarget extends Omit<PolicyTarget, 'container'> {
+  /** The object has a public ACL. */
+  readonly isPublic: boolean;
+}
+
+export function objectTarget(name: string, attributes: ObjectAttributes | undefined): ReaderTarget {
+  return { name, isFolder: false, tags: attributes?.tags ?? [], isPublic: attributes?.isPublic === true };
+}
+
+export const folderTarget = (name: string): ReaderTarget => ({ name, isFolder: true, tags: null, isPublic: false });
+
+export function listReaders(bucket: BucketAccess, target: ReaderTarget) {
+  const { account, container, containerHeaders, policy } = bucket;
+  const { name, isPublic } = target;
+  const reaching: Reaching = new Map(
+    policy &&
+      RIGHTS.map((right) => {
+        const wanted = right === 'other' ? OTHER_PERMISSIONS : [NAMED_RIGHTS[right]];
+        return [right, statementsReaching(policy, { ...target, container }, wanted)];
+      }),
   );
-  const readers: ListedReader[] = [
+  const granted: ListedReader[] = [
     ...(name === '' ? [] : [...shareReaders(bucket, name), ...linkReaders(bucket, target)]),
-    ...(attributes?.isPublic ? [{ ...ANY_CLIENT, rights: ['read'], cause: 'object-acl', path: name } as const] : []),
-    ...swiftAclReaders(bucket.containerHeaders),
-    ...cannedAclReaders(bucket.containerHeaders),
-    ...policyReaders(reaching),
+    ...(isPublic ? [{ ...ANY_CLIENT, rights: ['read'], cause: 'object-acl', path: name } as const] : []),
+    ...swiftAclReaders(containerHeaders),
+    ...cannedAclReaders(containerHeaders),
+    ...joinRights(policyReaders(reaching)),
     ...temporaryUrlReaders(bucket),
-  ].filter(({ kind, name: party }) => kind !== 'admins' || party !== bucket.account);
-  if (bucket.policy === undefined) return readers;
-  return joinRights(readers.flatMap((reader) => applyDenials(reader, reaching, bucket.account)));
+  ].filter((reader) => reader.kind !== 'admins' || reader.name !== account);
+  if (policy === undefined) return { readers: granted, denied: [] };
+  const remaining = granted.map((reader) => joinRights(applyDenials(reader, reaching, account)));
+  return { readers: remaining.flat(), denied: granted.filter((_, place) => remaining[place]!.length === 0) };
 }
 
 function shareReaders({ find, accountHeaders, hasAdminShares }: BucketAccess, name: string): ListedReader[] {
@@ -93,7 +111,7 @@ function shareReaders({ find, accountHeaders, hasAdminShares }: BucketAccess, na
   });
 }
 
-function linkReaders({ find, wallMs }: BucketAccess, { name, isFolder }: PolicyTarget): ListedReader[] {
+function linkReaders({ find, wallMs }: BucketAccess, { name, isFolder }: ReaderTarget): ListedReader[] {
   const own = isFolder ? null : find(name);
   const linked = [...(own && !isFolderLink(own.link) ? [own] : []), ...linkedFoldersOf(name, find)];
   return linked.flatMap(({ name: path, link: stored }) => {
@@ -144,7 +162,7 @@ function cannedAclReaders(headers: Headers): ListedReader[] {
   ];
 }
 
-function policyReaders(reaching: ReadonlyMap<ReaderRight, readonly Reach[]>): ListedReader[] {
+function policyReaders(reaching: Reaching): ListedReader[] {
   const partyOf = (name: string): Party =>
     name === ANYONE ? ANY_CLIENT : { kind: name.includes(':') ? 'user' : 'admins', name };
   return [...reaching].flatMap(([right, statements]) =>
@@ -168,11 +186,11 @@ function temporaryUrlReaders({ account, container, accountHeaders, containerHead
 }
 
 /** Returns the reader once for each right that remains. */
-function applyDenials(reader: ListedReader, reaching: ReadonlyMap<ReaderRight, readonly Reach[]>, account: string) {
+function applyDenials(reader: ListedReader, reaching: Reaching, account: string) {
   const own = principalsOf(reader, account);
   return reader.rights.flatMap((right) => {
-    // A Deny of `s3:GetObject` covers versions too. `manage` has two permissions, so one Deny does not end it.
-    const denied: ReaderRight[] = right === 'versions' ? ['read', right] : right === 'manage' ? [] : [right];
+    // A Deny of `s3:GetObject` covers versions too. `other` has many permissions, so one Deny does not end it.
+    const denied: ReaderRight[] = right === 'versions' ? ['read', right] : right === 'other' ? [] : [right];
     const added: ReaderLimit[] = [];
     for (const { effect, principals, limits } of denied.flatMap((each) => reaching.get(each)!)) {
       if (effect !== 'Deny') continue;

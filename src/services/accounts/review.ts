@@ -1,26 +1,40 @@
 /** Lists what the holder of a leaked key may have set, but what a reset cannot tell from the tenant's own settings. */
-import { abbreviate, type ResetReport, type ReviewItem } from '../../base/index.ts';
+import {
+  abbreviate,
+  describeReaders,
+  type OpenPath,
+  plural,
+  type ReaderCause,
+  type ResetReport,
+  type ReviewItem,
+} from '../../base/index.ts';
 import * as objects from '../../objects/control-process.ts';
 import type { User } from '../../registry/index.ts';
-import { EVERYTHING, forEachBucket } from './url-keys.ts';
+import { forEachBucket } from './url-keys.ts';
 
 /** For each kind, so that a flood of one kind hides no other. */
 const MAX_ITEMS = 1000;
 const MAX_DETAIL_LENGTH = 500;
-/** No index has the ACLs of objects, so they take a scan. The new key waits for it. */
-const MAX_SCANNED_PAGES = 500;
 
 const USERS = {
   owner: ['admin', 'has no key; the operator issues one with `account key`'],
   member: ['member', 'has no key; issue one with `member rekey`'],
   operator: ['superuser', 'keeps all keys; the operator replaces them with `account key`'],
 } as const;
-const ACL_HEADERS = ['x-container-read', 'x-container-write', objects.CANNED_ACL_HEADER];
+/** The reset has ended the other causes. */
+const KINDS: Partial<Record<ReaderCause, ReviewItem['kind']>> = {
+  share: 'share',
+  'swift-acl': 'acl',
+  'bucket-acl': 'acl',
+  'object-acl': 'object-acl',
+  policy: 'policy',
+};
 const CONFIGURATIONS = [
-  ['policy', 'policy', describePolicy],
+  ['policy', 'policy', describeDenials],
   ['lifecycle', 'lifecycle', describeLifecycle],
-  ['lifecycleTrash', 'trash', (text: string) => [`retention of ${(objects.decodeRetention(text) ?? 0) / 1000} s`]],
+  ['lifecycleTrash', 'trash', describeTrash],
 ] as const;
+const UNITS = { day: 86_400_000, hour: 3_600_000, minute: 60_000, second: 1000 };
 
 export class AccessReview {
   private readonly files: objects.IndexCaller;
@@ -45,20 +59,32 @@ export class AccessReview {
     }
   }
 
-  async addStored(): Promise<void> {
+  async addStored(survey: objects.ReaderSurvey): Promise<void> {
     const { files, account } = this;
-    const found = await files('look', { account, container: null, name: null });
-    for (const [header, members] of objects.groupsOf(found.account?.headers ?? {}))
-      this.add('group', header.slice(objects.GROUP_HEADER.length), members);
-    await forEachBucket(files, account, (container, record) => this.addBucket(container, record));
-    for (const isOld of [false, true]) await this.addPublicObjects(isOld);
+    await forEachBucket(files, account, (container, record) => this.addConfigurations(container, record));
+    for (let page = await survey.page('all', null); ; page = await survey.page('all', page.next)) {
+      for (const { name, members } of page.groups ?? []) this.add('group', name, members.join(', ') || 'has no users');
+      for (const path of page.paths) this.addReaders(path);
+      for (const gap of page.unlisted) this.gaps.add(gap);
+      if (page.next === null) return;
+    }
   }
 
-  private async addBucket(container: string, { headers, configurations, hasShares }: objects.ContainerRecord) {
+  /** A share without readers only hides its path, so it is not listed. A denied reader returns without the Deny. */
+  private addReaders({ bucket, name, readers, denied, isOldVersion }: OpenPath): void {
+    const path = `object:/${[this.account, bucket, name].filter(Boolean).join('/')}`;
+    for (const kind of new Set(Object.values(KINDS))) {
+      const describe = (list: OpenPath['readers']) =>
+        describeReaders(list.filter(({ cause }) => KINDS[cause] === kind));
+      const clauses = [...describe(readers), ...describe(denied).map((text) => `without the Deny, ${text}`)];
+      if (clauses.length > 0)
+        this.add(kind, path, (isOldVersion ? 'once an old version is restored, ' : '') + clauses.join('; '));
+    }
+  }
+
+  private async addConfigurations(container: string, { configurations }: objects.ContainerRecord): Promise<void> {
     const { files, account } = this;
     const path = `object:/${account}/${container}`;
-    for (const name of ACL_HEADERS)
-      if (headers[name]) this.add('acl', path, `${name.replace('x-container-', '')}=${headers[name]}`);
     for (const [kind, label, describe] of CONFIGURATIONS.filter(([kind]) => configurations?.[kind] !== undefined)) {
       // An unreadable configuration needs a review too, and must not hide the others.
       const details = await files('configuration', { account, container, kind })
@@ -66,27 +92,6 @@ export class AccessReview {
         .catch(() => ['cannot be read']);
       for (const detail of details) this.add(label, path, detail);
     }
-    for (let marker = hasShares ? '' : undefined; marker !== undefined && !this.gaps.has(overflowOf('share')); ) {
-      const query = { ...EVERYTHING, marker, limit: objects.LISTED_AT_ONCE };
-      const rows = await files('sharedPaths', { account, container, query, reader: null, linksOnly: false });
-      marker = undefined;
-      for (const { name, grants } of rows.filter((row) => 'name' in row)) {
-        if (grants.length > 0) this.add('share', `${path}/${name}`, objects.formatGrants(grants));
-        marker = name;
-      }
-    }
-  }
-
-  private async addPublicObjects(isOld: boolean): Promise<void> {
-    const request = { account: this.account, isOld, from: null as string | null };
-    for (let pages = 0; pages < MAX_SCANNED_PAGES; pages++) {
-      const { paths, next } = await this.files('publicObjects', request);
-      for (const path of paths)
-        this.add('object-acl', `object:${path}`, isOld ? 'public-read, on an old version' : 'public-read');
-      if (next === null) return;
-      request.from = next;
-    }
-    this.gaps.add(`the ACLs of some ${isOld ? 'old versions' : 'objects'}, because the account has too many`);
   }
 
   private add(kind: ReviewItem['kind'], name: string, detail: string): void {
@@ -99,11 +104,18 @@ export class AccessReview {
 
 const overflowOf = (kind: ReviewItem['kind']) => `items of kind ${kind} beyond the first ${MAX_ITEMS}`;
 
-function describePolicy(text: string): string[] {
-  const { statements } = objects.parseStoredPolicy(text);
-  return statements.map(
-    ({ effect, principals, patterns }) => `${effect} for ${[...principals].join(',')} on ${patterns.join(',')}`,
-  );
+/** A Deny adds no reader, but can lock the account's users out. */
+function describeDenials(text: string): string[] {
+  return objects
+    .parseStoredPolicy(text)
+    .statements.filter(({ effect }) => effect === 'Deny')
+    .map(({ patterns }) => `a Deny restricts ${patterns.join(', ')}; removing it can open objects`);
+}
+
+function describeTrash(text: string): string[] {
+  const retentionMs = objects.decodeRetention(text) ?? 0;
+  const [unit, unitMs] = Object.entries(UNITS).find(([, each]) => retentionMs % each === 0) ?? ['second', 1000];
+  return [`keeps deleted objects for ${plural(retentionMs / unitMs, unit)}`];
 }
 
 function describeLifecycle(text: string): string[] {

@@ -7,7 +7,7 @@ import { aclInDocument, aclInHeaders, renderAcl } from '../../../src/gateway/s3/
 import { parseXml } from '../../../src/gateway/s3/xml-input.ts';
 import { xmlResponse } from '../../../src/gateway/s3/xml-output.ts';
 import { send } from '../swift/client.ts';
-import { raw, statusOf, store } from './access.ts';
+import { allow, raw, setPolicy, statusOf, store, USERS } from './access.ts';
 import { s3World } from './world.ts';
 
 const ALL_USERS = 'http://acs.amazonaws.com/groups/global/AllUsers';
@@ -42,7 +42,7 @@ describe('the ACL of a bucket', () => {
     expect((await raw(world, 'anna', 'GET /listed?policyStatus')).text).toContain('<IsPublic>true');
   });
 
-  it('shows a public container ACL, and private removes it but keeps named users', async () => {
+  it('shows a public container ACL, and private removes all its entries', async () => {
     const world = await s3World();
     const headers = { 'x-container-read': '.r:*,other:bob,.rlistings', 'x-container-write': '*:*' };
     await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers });
@@ -52,7 +52,66 @@ describe('the ACL of a bucket', () => {
       new PutBucketAclCommand({ Bucket: 'bucket', AccessControlPolicy: { Owner, Grants: Grants.slice(1) } }),
     );
     const after = (await world.viaSwift({ method: 'HEAD', path: 'demo/bucket' })).headers;
-    expect([after['x-container-read'], after['x-container-write']]).toEqual(['other:bob', undefined]);
+    expect([after['x-container-read'], after['x-container-write']]).toEqual([undefined, undefined]);
+  });
+
+  it('keeps the named entries of a container ACL unless it is private', async () => {
+    const world = await s3World();
+    await store(world, 'a');
+    await world.viaSwift({ method: 'POST', path: 'demo/bucket', headers: { 'x-container-read': 'other' } });
+    for (const [canned, status] of [
+      ['public-read', 200],
+      ['private', 403],
+    ] as const) {
+      await raw(world, 'anna', 'PUT /bucket?acl', acl(canned));
+      expect((await world.viaSwift({ method: 'GET', path: 'demo/bucket/a' }, 'bob')).status).toBe(status);
+    }
+  });
+});
+
+describe('the ACL private on an object', () => {
+  async function sharedWorld() {
+    const world = await s3World();
+    await store(world, 'docs/a', 'docs/b');
+    const post = (path: string, headers: Record<string, string>) =>
+      world.viaSwift({ method: 'POST', path: `demo/bucket${path}?update`, headers });
+    await post('/docs', { 'x-object-sharing': 'read=other' });
+    await post('/docs/a', { 'x-object-sharing': 'write=demo:carl' });
+    const reads = async (user: 'bob' | 'carl', name: string) =>
+      (await world.viaSwift({ method: 'GET', path: `demo/bucket/docs/${name}` }, user)).status === 200;
+    return { world, post, reads };
+  }
+
+  it('ends its share, without opening it to the readers of its folder', async () => {
+    const { world, reads } = await sharedWorld();
+    expect(await statusOf(world, 'anna', 'PUT /bucket/docs/a?acl', acl('private'))).toBe(200);
+    expect([await reads('carl', 'a'), await reads('bob', 'a')]).toEqual([false, false]);
+  });
+
+  it('fails and names the readers that its folder or bucket still gives it', async () => {
+    const { world, post } = await sharedWorld();
+    await post('', { 'x-container-read': 'demo:carl' });
+    const { status, text } = await raw(world, 'anna', 'PUT /bucket/docs/b?acl', acl('private'));
+    expect([status, text]).toEqual([
+      409,
+      expect.stringMatching(/admins of other \(a share of docs\), demo:carl \(.*Swift ACL/),
+    ]);
+  });
+
+  it('names no reader to a client that only a policy admits', async () => {
+    const { world } = await sharedWorld();
+    await setPolicy(world, allow(USERS.carl, 'PutObjectAcl'));
+    const { status, text } = await raw(world, 'carl', 'PUT /bucket/docs/b?acl', acl('private'));
+    expect([status, text]).toEqual([409, expect.stringContaining('read by others.')]);
+  });
+
+  it('changes no share if a client sends back the document that it has read', async () => {
+    const { world, reads } = await sharedWorld();
+    for (const name of ['a', 'b']) {
+      const { text: body } = await raw(world, 'anna', `GET /bucket/docs/${name}?acl`);
+      expect(await statusOf(world, 'anna', `PUT /bucket/docs/${name}?acl`, { body })).toBe(200);
+    }
+    expect([await reads('carl', 'a'), await reads('bob', 'b')]).toEqual([true, true]);
   });
 });
 

@@ -96,17 +96,51 @@ it('ends keys, temporary URLs and links despite a Deny, a rate limit and a full 
   expect(responses.map(({ status }) => status)).toEqual([401, 401, 401, 204]);
   expect(await authentication.authenticate('demo', 'anna', key)).toHaveProperty('token');
   expect(review.map((item: object) => Object.values(item).join(' ').split(';')[0])).toEqual([
-    'acl object:/demo/more read=.r:*',
+    'acl object:/demo/more anyone can read',
     'admin demo:ben has no key',
     'group team demo2',
     "lifecycle object:/demo/box rule 'wipe' deletes objects with prefix ''",
     'member demo:carl has no key',
-    'object-acl object:/demo/more/x public-read',
-    'object-acl object:/demo/more/x public-read, on an old version',
-    'policy object:/demo/box Deny for * on box,box/*',
-    'share object:/demo/box/dir read=demo2',
+    'object-acl object:/demo/more/x anyone can read',
+    'object-acl object:/demo/more/x once an old version is restored, anyone can read',
+    'policy object:/demo/box a Deny restricts box, box/*',
+    'share object:/demo/box/dir without the Deny, the admins of demo2 can read',
     'superuser demo:root keeps all keys',
   ]);
+});
+
+it('lists neither hiding shares nor removed users, and returns no share that it has not listed', async () => {
+  const { anna, addUser, store, request, reset, admin, finish, authentication, objects } = await leakedAccount();
+  const bob = await addUser('other:bob');
+  await addUser('demo:carl', { member: true });
+  const share = (name: string, entries: string) => ({
+    ...{ method: 'POST', path: `demo/box/${name}?update` },
+    headers: { 'x-object-sharing': entries },
+  });
+  await store(
+    anna,
+    { method: 'POST', path: 'demo/box?trash=set&retention=2592000' },
+    ...['gone', 'hidden', 'left', 'live'].map((name) => ({ method: 'PUT', path: `demo/box/${name}/a`, body: 'a' })),
+    ...[share('gone/', 'read=other'), share('hidden/', 'read=.none')],
+    ...[share('left/', 'read=demo:carl'), share('live/', 'read=demo:carl;write=other')],
+    { method: 'DELETE', path: 'demo/box/gone/a' },
+  );
+  await objects.endShares({ ...BOX, name: 'gone/' });
+  await finish(admin.request('removeUser', { account: 'demo', user: 'carl' }));
+  const { key, review } = await reset();
+  expect(review.map(({ name, detail }) => `${name}: ${detail}`)).toEqual([
+    'object:/demo/box/live/: the admins of other can read, write and delete',
+    'object:/demo/box: keeps deleted objects for 30 days',
+  ]);
+  const { token } = (await authentication.authenticate('demo', 'anna', key)) as { token: string };
+  await store(
+    { 'x-auth-token': token },
+    { method: 'POST', path: 'demo/box?trash=restore&prefix=gone/&keep-access=true' },
+  );
+  const statuses = [{ 'x-auth-token': token }, bob].map((user) =>
+    request({ method: 'GET', path: 'demo/box/gone/a' }, user),
+  );
+  expect((await Promise.all(statuses)).map(({ status }) => status)).toEqual([200, 403]);
 });
 
 it.each([...Object.entries(GRANTS), ['look', GRANTS.changeSharing] as const])(
