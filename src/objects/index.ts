@@ -191,7 +191,7 @@ export {
   openUpload,
   putPart,
 } from './operations/multipart/uploads.ts';
-export { getObjectAccess, hasPublicObjects, setObjectAccess } from './operations/object-access.ts';
+export { endNamedAccess, getObjectAccess, hasPublicObjects, setObjectAccess } from './operations/object-access.ts';
 export {
   checkManifestWriter,
   DEDUPLICATION_POLICY,
@@ -210,6 +210,7 @@ export { parseStoredPolicy } from './operations/policy-lookups.ts';
 export { enforcePossibleWrite } from './operations/possible-rights.ts';
 export { setAccountQuota } from './operations/quotas.ts';
 export { countRequest } from './operations/rate-limit.ts';
+export { getReaders, listOpenPaths } from './operations/reader-lists.ts';
 export { endShares, findReaderGains, revokeEnded } from './operations/readers.ts';
 export * from './operations/sharing.ts';
 export type { RequestTrace, TracedResource } from './operations/trace.ts';
