@@ -74,6 +74,8 @@ export type Refusal =
   | ('trash-needs-versioning' | 'needs-confirmation')
   /** The request would exceed `SHARING_LIMITS`. */
   | 'sharing-limit'
+  /** The revoked access would continue, or continues, by another cause. */
+  | 'access-remains'
   /** A public link needs an object that is not a folder marker. */
   | ('nothing-to-publish' | 'public-folder')
   /** The share or the token that allowed the request no longer does. */

@@ -93,6 +93,7 @@ type Failure = readonly [code: S3ErrorCode, message?: string];
 
 /** The other reasons need requests that only Swift has. */
 const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
+  'access-remains': ['OperationAborted', 'Objects in this folder have links of their own. Revoke those first.'],
   'bad-part': ['InvalidPart'],
   'account-name': ['InvalidArgument'],
   'bad-range': ['InvalidRange'],

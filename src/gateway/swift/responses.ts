@@ -22,6 +22,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'container-name': [400, `A container name must not exceed ${MAX_CONTAINER_BYTES} bytes.`],
   'object-name': [400, `An object name must not exceed ${MAX_NAME_BYTES} bytes.`],
   'sharing-limit': [400, 'The shares or groups would exceed the limits listed at /info.'],
+  'access-remains': [409, 'Shares or links inside the folder give the revoked access. A POST ends it there too.'],
   'public-folder': [400, 'A folder cannot have the link of an object. Use X-Object-Public: folder.'],
   'nothing-to-publish': [404, 'No such object, and a folder cannot have its link. Use X-Object-Public: folder.'],
   'too-many-headers': [400, 'The metadata would exceed the limits listed at /info.'],

@@ -29,9 +29,9 @@ function accessBefore(step: Step, key: ObjectKey): DeletionFields {
   const keys = shareKeysOf(key);
   step.need(keys);
   const stored = keys.flatMap((each) => sharedPathOf(step.original(each)) ?? []);
-  // A folder's link ends with its last file, which may precede the folder markers of the same deletion.
+  // A folder's link and share end with its last file, which may precede the folder markers of the same deletion.
   const isFolder = !isFile(key.name, objectOf(step.original(objectKey(key))));
-  const paths = stored.map((path) => (isFolder ? { ...path, link: beforeDeletion(path).link } : path));
+  const paths = stored.map((path) => (isFolder ? beforeDeletion(path) : path));
   const location = locationIn(key, paths);
   const [share, readers] = [nearestShare(key.name, location.find), describeReaders(location)];
   return { ...(share && { sharedPath: share.name }), ...(readers !== '' && { readers }) };
