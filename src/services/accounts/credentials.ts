@@ -79,8 +79,7 @@ export class TenantCredentials implements objects.CredentialService {
     const nowMs = Math.floor(clock.wallMs());
     const stored = storedChange(change, objects.hashGeneratedKey(keyAt(nowMs)), nowMs);
     const command = { type: 'changeCredentials', account, by: actor, requestId, change: stored } as const;
-    if (planCredentialChange(registry.usersOf(account), command) !== null && !(await this.commit(command, by)))
-      return 'rate-limited';
+    if (plan(registry.usersOf(account), command) !== null && !(await this.commit(command, by))) return 'rate-limited';
     if (kind === 'revokeKey' || kind === 'removeMember') return this.endAccess({ name });
     // A concurrent attempt of this request may have committed first.
     await this.cluster.barrier();
@@ -179,6 +178,19 @@ export class TenantCredentials implements objects.CredentialService {
   private async endAccess<View extends object>(view: View): Promise<View> {
     const { warnings } = await endAccess(this.cluster, this.options, {});
     return warnings === undefined ? view : { ...view, warnings: [NOT_BACKED_UP] };
+  }
+}
+
+/** The registry's hints are replicated results, which cannot change. They name commands, which the files page lacks. */
+function plan(users: readonly User[], command: ChangeCommand) {
+  try {
+    return planCredentialChange(users, command);
+  } catch (error) {
+    if (!(error instanceof ArchipelagoError)) throw error;
+    const { code, message } = error;
+    if (code === 'not-found') throw new ArchipelagoError(code, message);
+    if (code !== 'conflict' || command.change.kind !== 'revokeKey') throw error;
+    throw new ArchipelagoError(code, message, { hint: 'first create another one' });
   }
 }
 

@@ -111,7 +111,7 @@ export class Enrollment {
     const removal = new AccountRemoval(cluster, files);
     if (registry.linkedUser(person) !== null) return;
     if (registry.account(account) === null && (await removal.isVacant(account))) {
-      await removal.prepareVacant(account, { isRestored: false });
+      await removal.prepareVacant(account);
       await ensureQuota(whileVacant(files), account, quota);
       const link = newLink(person, cluster.clock);
       const command = { type: 'enrollUser', account, name, link, tokenSecret: newSecret() } as const;

@@ -18,6 +18,7 @@ import {
 } from '../../objects/control-process.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
 import { type IdLookup, isAccountOpen, isSuspended, type User } from '../../registry/index.ts';
+import { PROJECT_ID } from '../keystone/response.ts';
 import { identifyAccounts } from './identities.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';
@@ -77,6 +78,13 @@ export class AccountRemoval {
     if (users.length > 1 && registry.table() !== null) await deleteTemporaryUrlKeys(this.index, account);
   }
 
+  /** A Keystone token takes a vacant name with its ACLs and policies, so those of the last tenant must end now. */
+  async finishRemoval(account: string): Promise<void> {
+    if (!PROJECT_ID.test(account)) return;
+    await this.cluster.barrier();
+    if (await this.isVacant(account)) await this.shares.revokeRules(account, null);
+  }
+
   /** Returns true if no tenant has users or data under this name, and no restore has reserved it. */
   async isVacant(account: string): Promise<boolean> {
     const { registry } = this.cluster;
@@ -95,13 +103,12 @@ export class AccountRemoval {
   }
 
   /**
-   * The account inherits nothing from an earlier tenant of its name. A restored one keeps its entries in ACLs and
-   * policies, because the buckets that were restored before it may name it.
+   * A restored account or a Keystone project inherits neither blocks nor shares from an earlier tenant of its name.
+   * Both exist before they get here, so the ACLs and policies that name them stay.
    */
-  async prepareVacant(account: string, { isRestored }: { isRestored: boolean }): Promise<void> {
+  async prepareVacant(account: string): Promise<void> {
     if ((await this.recordOf(account)) !== null) await this.endTenancy(account);
     await this.shares.revokeReceived(account, null);
-    if (!isRestored) await this.shares.revokeRules(account, null);
   }
 
   private async prepareData(account: string, record: AccountRecord | null, reuse: boolean): Promise<void> {

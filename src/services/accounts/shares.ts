@@ -1,7 +1,7 @@
 /** Revokes the grants of a name whose holder changes, so that a new account or user inherits no access. */
 
 import { ArchipelagoError, supports } from '../../base/index.ts';
-import { GROUP_HEADER, type IndexCaller } from '../../objects/control-process.ts';
+import { type Cleanup, GROUP_HEADER, type IndexCaller } from '../../objects/control-process.ts';
 import type { Registry } from '../../registry/index.ts';
 import { whileVacant } from './vacancy.ts';
 
@@ -24,7 +24,8 @@ export class AccountShares {
     if (!this.mayExist || !supports(this.registry.level, 'reservedNames')) return;
     let from: string | null = null;
     do {
-      const reply = await this.files('whileVacant', { name: 'revokeRules', request: { account, user, from } });
+      const cleanup: Cleanup = { name: 'revokeRules', request: { account, user, from } };
+      const reply = await this.files('whileVacant', cleanup);
       from = reply && (reply.result as { next: string | null }).next;
     } while (from !== null);
   }

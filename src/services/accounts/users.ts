@@ -128,7 +128,11 @@ export function userHandlers(
       await beforeUserRemoval(cluster.raft, registry);
       await removal.prepareForRemoval(account, name);
       const removed = await cluster.propose({ type: 'removeUser', account, name });
-      return endAccess(cluster, options, userView(removed));
+      const [view] = await Promise.all([
+        endAccess(cluster, options, userView(removed)),
+        removal.finishRemoval(account),
+      ]);
+      return view;
     },
     rotateSecret: () => cluster.propose({ type: 'rotateSecret', tokenSecret: newSecret() }).then(finishRotation),
     rotateS3Secret: () => setS3Secret(cluster, true).then(finishRotation),

@@ -4,7 +4,7 @@
 import type { ProjectGrant } from '../../objects/index.ts';
 import type { KeystoneSettings } from './settings.ts';
 
-const PROJECT_ID = /^[0-9a-f]{32}$/;
+export const PROJECT_ID = /^[0-9a-f]{32}$/;
 /** An LDAP directory can supply any text as an id. */
 const USER_ID = /^[^\p{Cc}\p{Cs}]{1,255}$/u;
 const UTC_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z$/;

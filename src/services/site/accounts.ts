@@ -35,7 +35,7 @@ export function accountRestoreHandlers(cluster: ClusterAccess, { files, gatewayS
       return { ...result, state: 'present', accountId, isReserved: present.reserved === true };
     if (await removal.isVacant(name)) {
       if (dryRun) return { ...result, state: 'planned', isReserved: true };
-      await removal.prepareVacant(name, { isRestored: true });
+      await removal.prepareVacant(name);
       await cluster.propose({ type: 'reserveAccount', name, accountId, replaces: present?.accountId ?? null });
       return { ...result, state: 'restored', accountId, isReserved: true };
     }

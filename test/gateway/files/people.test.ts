@@ -88,6 +88,23 @@ describe('a label', () => {
     await addUser('demo:second');
     expect(await label('demo')).toBeUndefined();
   });
+
+  it('of a guessable name needs a share from its account, unless addresses are looked up', async () => {
+    const { signIn, label, addUser, link, store, ben } = await withPeople(false);
+    const anna = await addUser('demo:anna');
+    await link('anna');
+    await signIn('anna', verified('anna@example.org', 'Anna'));
+    const { token } = await signIn('ben', verified(BEN.address));
+    const share = (account: string, name: string) => [
+      { method: 'PUT', path: `${account}/box` },
+      { method: 'PUT', path: `${account}/box/a`, body: '', headers: { 'x-object-sharing': `read=${name}` } },
+    ];
+    await store({ 'x-auth-token': token }, ...share(ben.account, 'demo'));
+    expect(await label('demo:anna', token)).toBeUndefined();
+    await store(anna, ...share('demo', ben.account));
+    expect(await label('demo:anna', token)).toMatchObject({ name: 'Anna' });
+    expect(await label('demo:anna')).toBeUndefined();
+  });
 });
 
 describe('the look-up of an address', () => {
@@ -95,8 +112,8 @@ describe('the look-up of an address', () => {
     expect(await (await withPeople(false)).find(BEN.address)).toBe('forbidden');
   });
 
-  it('ignores an unverified claim to it, and refuses two users until one is suspended', async () => {
-    const { signIn, find, ben, admin, finish, access } = await withPeople();
+  it('ignores an unverified claim to it, and finds the person who has signed in with it last', async () => {
+    const { signIn, find, ben, admin, label, access } = await withPeople();
     await signIn('impostor', { email: BEN.address, email_verified: false });
     expect(await find(BEN.address)).toMatchObject({ user: `${ben.account}:admin` });
     const users = await admin.request('listUsers', {});
@@ -108,8 +125,7 @@ describe('the look-up of an address', () => {
       ),
     ).toEqual(ben);
     const { account } = await signIn('successor', verified(BEN.address));
-    expect(await find(BEN.address)).toBe('conflict');
-    await finish(admin.request('suspendUser', ben));
+    expect(await label(ben.account)).toEqual({ ...BEN, address: null });
     expect(await find(BEN.address)).toMatchObject({ user: `${account}:admin` });
     await access.propose({ type: 'beginSiteRestore', startedAt: access.now(), clusterId: 'c', scheduleIds: [] });
     expect(await find(BEN.address)).toBe('conflict');

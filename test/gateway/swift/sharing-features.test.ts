@@ -158,7 +158,7 @@ describe('the next holder of a name', () => {
     const cleanup = new NameCleanup(objects, async () => true);
     const ask = ((name: 'look' | 'whileVacant', request: never) =>
       name === 'look' ? objects.look(request) : cleanup.run(request)) as IndexCaller;
-    return new AccountShares({ table: () => ({}) as never }, ask);
+    return new AccountShares({ table: () => ({}) as never, level: 8 }, ask);
   }
 
   it('gets no access, and the share above a revoked one does not take its place', async () => {

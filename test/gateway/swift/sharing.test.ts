@@ -23,8 +23,8 @@ const rowsOf = async (world: Sharers, user: User, path: string) =>
 
 describe('a share', () => {
   it.each([
-    ['read=other', 'bob bea'],
-    ['read=AUTH_other', 'bob bea'],
+    ['read=other', 'bob'],
+    ['read=AUTH_other', 'bob'],
     ['read=other:bea', 'bea'],
     ['read=demo:carl; write=other:bob,third', 'carl BOB EVE'],
     ['read=other;write=other:bea', 'bob BEA'],
@@ -89,7 +89,7 @@ describe('a share', () => {
     await world.share('a/secret/', 'read=third');
     await world.publish('a/x');
     await world.must(`POST ${BOX}`, { 'x-container-read': 'demo:carl' });
-    expect([await admitted(world, 'a/x'), await admitted(world, 'a/secret/y')]).toEqual(['carl BOB BEA', 'carl eve']);
+    expect([await admitted(world, 'a/x'), await admitted(world, 'a/secret/y')]).toEqual(['carl BOB', 'carl eve']);
   });
 
   it('is shown in full only to owners, and never as an empty header', async () => {

@@ -299,7 +299,7 @@ it('the list of accounts includes those that have only objects, page by page', a
   ]);
 });
 
-it.each(['two\nlines', 'return\r', 'nul\0', 'del\x7f', ' leading', 'trailing\t'])(
+it.each(['two\nlines', 'return\r', 'nul\0', 'del\x7f', ' leading', 'trailing\t', 'next\u0085line'])(
   'the key %j, which HTTP cannot carry, is refused',
   async (key) => {
     await start();

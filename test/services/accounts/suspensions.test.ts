@@ -91,3 +91,25 @@ it('refuses a change of keys and an upload that were admitted before the suspens
   const late = credentials.change({ by, idempotencyKey: null, change: { kind: 'addMember', name: 'eve' } });
   await expect(finish(late)).rejects.toMatchObject({ code: 'forbidden' });
 });
+
+it('is not ended by the removal of the only admin, nor by an interrupted purge', async () => {
+  const { working, change, admin, finish, calls, registry } = await setUp();
+  await change('suspendUser');
+  const removal = finish(admin.request('removeUser', { account: 'demo', user: 'anna' }));
+  await expect(removal).rejects.toMatchObject({ code: 'conflict' });
+  expect(await working()).toBe('');
+  const remaining: string[] = [];
+  registry.onChange(
+    ({ kind }) => kind === 'users' && remaining.push(`${registry.usersOf('demo').map(({ name }) => name)}`),
+  );
+  await finish(admin.request('purgeAccount', { account: 'demo', body: { resume: false } }));
+  expect([remaining, calls.count('removeUser')]).toEqual([['anna', ''], 2]);
+});
+
+it('does not return the temporary URLs with the removal of a suspended admin', async () => {
+  const { working, change, admin, finish, addUser } = await setUp();
+  await addUser('demo:ben');
+  await change('suspendUser', 'ben');
+  await finish(admin.request('removeUser', { account: 'demo', user: 'ben' }));
+  expect(await working()).toBe('token key s3 link share member');
+});

@@ -148,17 +148,30 @@ it('ends the older tokens with a reset', async () => {
 it('keeps the data of a removed user closed, and starts an empty account after a purge', async () => {
   const { token, statusOf, admin, finish, addUser, store } = await withObject();
   const headers = { 'x-object-sharing': `read=${PROJECT}` };
+  await store(
+    await addUser('demo:anna'),
+    { method: 'PUT', path: 'demo/b', headers: { 'x-container-read': PROJECT } },
+    { method: 'PUT', path: 'demo/b/a', body: 'x', headers },
+  );
   await finish(admin.request('removeUser', USER));
   expect(await statusOf(token)).toBe(403);
   await finish(admin.request('purgeAccount', { account: PROJECT, body: {} }));
-  await store(
-    await addUser('demo:anna'),
-    { method: 'PUT', path: 'demo/b' },
-    { method: 'PUT', path: 'demo/b/a', body: 'x', headers },
-  );
   expect([await statusOf(token, `GET ${HOME}/box`), await statusOf(token, 'GET /v1/AUTH_demo/b/a')]).toEqual([
     404, 403,
   ]);
+});
+
+it('gives a project nothing of an empty account that has had its name', async () => {
+  const { issue, statusOf, admin, finish, addUser, store } = await setUp();
+  await addUser(`${PROJECT}:admin`);
+  await store(
+    await addUser('demo:anna'),
+    { method: 'PUT', path: 'demo/b', headers: { 'x-container-read': PROJECT } },
+    { method: 'PUT', path: 'demo/b/a', body: 'x', headers: { 'x-object-sharing': `read=${PROJECT}` } },
+  );
+  await finish(admin.request('removeUser', { account: PROJECT, user: 'admin' }));
+  const token = issue();
+  expect([await statusOf(token, `HEAD ${HOME}`), await statusOf(token, 'GET /v1/AUTH_demo/b/a')]).toEqual([204, 403]);
 });
 
 it.each(['identifyAccounts', 'removeUser', 'removeAll', 'endTenancy', 'changeAccount', 'forgetAccount'])(
