@@ -15,7 +15,8 @@
  * radosgw has none.
  *
  * With `--against FOLDER` the peer is another installed checkout of Archipelago, on the file store. Every measured PUT
- * has new content in each block, so deduplication saves nothing.
+ * has new content in each block, so deduplication saves nothing. `--shares N` then runs the small PUTs and GETs in N
+ * shared folders of one bucket.
  *
  * Three cases run alone. `--only growth` measures an index entry, a PUT, a listing and the index process's memory at
  * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency while 1,000
@@ -114,6 +115,7 @@ const S3_PEERS = { MinIO: startMinio, Garage: startGarage };
 
 const LEAST_OF_VERSION = 0.9;
 const LEAST_WITH_KEYS = 0.95;
+const LEAST_WITH_SHARES = 0.95;
 const KEYS_PER_USER = 5;
 const most = (limit: number): Bar => ({ of: 'ratio', limit });
 const least = (limit: number): Bar => ({ of: 'ratio', limit, atLeast: true });
@@ -193,6 +195,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     against: { type: 'string' },
     s3: { type: 'boolean', default: false },
     users: { type: 'string', default: '1900' },
+    shares: { type: 'string' },
     peer: { type: 'string' },
     case: { type: 'string', default: '' },
     processes: { type: 'string', default: '1' },
@@ -221,6 +224,10 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       for (const { client } of systems) client.close();
       return results;
     };
+    if (given.shares !== undefined)
+      return withTwoClusters(directory, against, (...clusters) =>
+        measureShares(clusters, Number(given.shares), settings),
+      );
     if (against !== undefined) return besideVersion(directory, against, compareAll);
     return store === 'rados' ? besideRadosgw(directory, compareAll) : besideSwift(directory, compareAll);
   });
@@ -326,6 +333,28 @@ async function measureKeys(many: Cluster, one: Cluster, users: number, peerUsers
       for (const client of clients) client.close();
     }
   }
+  return results;
+}
+
+async function measureShares(clusters: readonly Cluster[], shares: number, settings: Settings) {
+  const nameOf = (place: number) => `small/shared${place % shares}/${Math.floor(place / shares)}`;
+  const systems: System[] = [];
+  for (const cluster of clusters) {
+    const system = await prepareSwift(await doorOf(cluster));
+    await forEachBounded(Array(shares).keys(), 16, async (place) => {
+      await putSmall(system.client, nameOf(place));
+      await system.client.ask('POST', `small/shared${place}/?update`, null, { 'x-object-sharing': 'read=*' });
+    });
+    systems.push({ ...system, made: shares });
+  }
+  const [put, get] = CASES as [Case, Case];
+  const results: BenchResult[] = [];
+  for (const each of [
+    { ...put, work: (system) => putSmall(system.client, nameOf(system.made++)) },
+    { ...get, work: ({ client, made }, place) => client.ask('GET', nameOf(place % made)) },
+  ] satisfies Case[])
+    results.push(...(await compare(each, () => ({ rate: least(LEAST_WITH_SHARES) }), systems, settings)));
+  for (const { client } of systems) client.close();
   return results;
 }
 

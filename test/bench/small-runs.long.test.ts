@@ -47,6 +47,7 @@ const RUNS = [
   'neighbors --seconds 0.2 --accounts 10 --objects 20 --batch 4 --blocks 64',
   'net 0.1',
   'objects --only disks --seconds 1 --turns 1',
+  'objects --shares 3 --seconds 0.2 --turns 1',
   'objects --only keys --case GET --users 3 --seconds 0.2 --turns 1',
   'qcow2-snapshots --data 16 --rounds 1 --seconds 0.1',
   'qcow2-snapshots --nfs --data 8 --rounds 1 --seconds 0.1',
