@@ -1,4 +1,4 @@
-/** The link of a folder ends with the folder's last file. */
+/** The link and the share of a folder end with the folder's last file. */
 import { describe, expect, it, vi } from 'vitest';
 import { startMovers } from './movers.ts';
 
@@ -19,7 +19,7 @@ const REMOVALS: Record<string, (movers: Movers, path: string) => Promise<unknown
   },
 };
 
-it.each(Object.entries(REMOVALS))('%s of the last file ends the link, but not the share', async (_, remove) => {
+it.each(Object.entries(REMOVALS))('%s of the last file ends the link and the share', async (_, remove) => {
   for (const path of ['box/a', 'box/a/']) {
     const movers = await start(['box/a/x', 'box/a/y/z'], path);
     await remove(movers, 'box/a/y/z');
@@ -27,7 +27,7 @@ it.each(Object.entries(REMOVALS))('%s of the last file ends the link, but not th
     await movers.share(path, 'read=other');
     await remove(movers, 'box/a/x');
     await movers.put('box/a/new');
-    expect(await movers.access()).toEqual(['bob box/a/new']);
+    expect(await movers.access()).toEqual([]);
   }
 });
 

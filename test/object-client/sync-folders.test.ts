@@ -219,6 +219,6 @@ describe('a shared folder', () => {
 
     write({ 'in/large': Buffer.alloc(2 << 20).fill('data', 0, 4) });
     expect(await sync('in', `${BOX}/a`, asBob)).toMatchObject({ files: 1, deleted: 1 });
-    expect(await names()).toEqual(['a/large', 'a/secret/y', 'private/z']);
+    expect(await names()).toEqual(['a/', 'a/large', 'a/secret/y', 'private/z']);
   });
 });

@@ -10,6 +10,7 @@ import { ACCOUNT_PREFIX, isReading, isTrue, type SwiftRequest } from './parsing.
 import { linkUrl } from './public-links.ts';
 import { handleShares, isSharesRequest } from './readers.ts';
 import { empty } from './responses.ts';
+import { remainingAccessResponse, revoke } from './revocations.ts';
 
 const FILTERED = { 'x-listing-filtered': 'true' };
 const WRITING = ['PUT', 'POST', 'COPY', 'MOVE'];
@@ -21,7 +22,10 @@ export function withSharing(request: SwiftRequest, context: core.RequestContext,
   const { method, headers, query } = request;
   const { account, container, name } = context.resource;
   if (container !== null && name === null && isSharesRequest(request))
-    return handleShares(request, { ...context, resource: { account, container, name } });
+    return (query.get('shares') === 'revoke' ? revoke : handleShares)(request, {
+      ...context,
+      resource: { account, container, name },
+    });
   if (
     WRITING.includes(method) &&
     (headers['x-object-sharing'] ?? headers['x-object-public'] ?? headers['x-if-sharing']) !== undefined
@@ -67,8 +71,9 @@ async function change(request: SwiftRequest, context: core.RequestContext, next:
   core.enforceSharing(target, sharing);
   const updatesObject = setsMetadata(request) || (context.found.object !== null && changesAttributes(request));
   const response = updatesObject ? await next(request, context) : empty(202);
-  if (response.status < 300) await core.changeSharing(target, sharing, updatesObject ? {} : conditionsOf(headers));
-  return response;
+  if (response.status >= 300) return response;
+  const conditions = updatesObject ? {} : conditionsOf(headers);
+  return core.changeSharing(target, sharing, conditions).then(() => response, remainingAccessResponse);
 }
 
 /** Returns the account header that `X-If-Group: NAME=MEMBERS` requires. */
@@ -99,6 +104,7 @@ function parseSharing({ headers }: SwiftRequest, context: core.RequestContext): 
   const published = firstHeader(headers, 'x-object-public');
   return {
     ...(grants !== undefined && { grants: core.parseGrants(grants) }),
+    ...(grants !== undefined && isTrue(firstHeader(headers, 'x-allow-exposure')) && { allowsExposure: true }),
     ...(published !== undefined && !published.includes('/v1/') && parsePublic(published, context)),
   };
 }

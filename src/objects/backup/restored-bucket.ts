@@ -277,7 +277,8 @@ export class RestoredBucket {
 
   /** The link of a folder must not return without the shares that hide its parts. */
   private unrevokedPartOf(path: SharedPath): SharedPath {
-    const getsGrants = this.shares.lacksGrants(path) && !this.withholds('share');
+    const endings = path.isFolder ? (['share', 'folderLink'] as const) : (['share'] as const);
+    const getsGrants = this.shares.lacksGrants(path) && !this.withholds('share', endings);
     const causes = isFolderLink(path.link) ? (['link', 'folderLink', 'share'] as const) : (['link'] as const);
     const getsLink = this.shares.lacksLink(path) && !this.withholds('link', causes);
     return { ...path, grants: getsGrants ? path.grants : [], link: getsLink ? path.link : '' };

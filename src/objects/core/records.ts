@@ -34,7 +34,7 @@ export interface Quota {
   readonly objects?: number;
 }
 
-/** `folderLink` stands for the links that end with the last file of their folder. */
+/** `folderLink` stands for the links and shares that end with the last file of their folder. */
 export type AccessKind = 'link' | 'folderLink' | 'share' | 'group' | 'urlKey' | 'acl' | 'objectAcl' | 'policy';
 
 export interface Revocations {

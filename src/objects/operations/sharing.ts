@@ -1,6 +1,7 @@
 /** Operations on shares and public links, and the listings of what is shared. */
 
 import { randomBytes } from 'node:crypto';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ListedContainer } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Identity } from '../core/identity.ts';
@@ -11,6 +12,7 @@ import { confinedBucket } from '../policy/restrictions.ts';
 import { PATHS_AT_ONCE, type ShareFilter, type Sharer, type SharingChange } from '../sharing/calls.ts';
 import { type Access, accessOf, audiencesOf, formatGrants, readerOf } from '../sharing/grants.ts';
 import { formatLink, type Link, parseLink } from '../sharing/links.ts';
+import { folderPrefix, isFile } from '../sharing/paths.ts';
 import { type ContainerContext, inPages, listOnly } from './containers.ts';
 import {
   enforce,
@@ -20,16 +22,26 @@ import {
   hasOwnerRole,
   isOwner,
   type ObjectCore,
+  openOther,
   type RequestContext,
 } from './context.ts';
 import { allowsEffect, enforceEffect, enforceSharing } from './effects.ts';
-import type { ObjectContext } from './objects.ts';
+import { type ObjectContext, putObject, type Upload } from './objects.ts';
 import { countRequest } from './rate-limit.ts';
-import { ObjectError, unlessRefused } from './types.ts';
+import { replaceSharing } from './revocations.ts';
+import { ObjectError } from './types.ts';
+
+export { AccessRemains } from './remaining-access.ts';
+export { revokeAccess } from './revocations.ts';
 
 const TOKEN_BYTES = 20;
 /** Bounds the work of one listing of sharers, in calls to the index. */
 const MAX_SHARER_PAGES = 100;
+const FOLDER_MARKER: Upload = {
+  ...{ body: undefined, length: 0, md5: undefined },
+  ...{ contentType: 'application/directory', headers: {}, deleteAt: null },
+  conditions: { noneMatch: ['*'] },
+};
 
 /** What the client may learn about the sharing of one path. An empty value is not shown. */
 export interface SharingView {
@@ -50,16 +62,30 @@ export function newLink(terms: Omit<Link, 'token'>): string {
   return formatLink({ token: randomBytes(TOKEN_BYTES).toString('hex'), ...terms });
 }
 
-/** Revoking the link also ends the public ACL, so that the object is private afterwards. */
+/** Revoking the link also ends public object ACLs. Throws `AccessRemains` if the revoked access continues. */
 export async function changeSharing(context: ObjectContext, change: SharingChange, conditions: Conditions) {
-  const { core, resource } = context;
+  const { resource } = context;
   enforceSharing(context, change);
   // The outcome discloses the entries.
   if (change.expectedGrants !== undefined) enforceEffect(context, 'read-access');
   if (Buffer.byteLength(resource.name) > MAX_NAME_BYTES) throw new ObjectError('object-name');
-  unlessRefused(await core.index.changeSharing({ ...resource, ...change, conditions }));
-  if (change.link === '' && context.found.object?.attributes?.isPublic)
-    unlessRefused(await core.index.changeAttributes({ ...resource, change: { isPublic: null } }));
+  await replaceSharing(context, change, conditions);
+  if (change.grants?.some(({ access }) => access === 'write')) await markFolder(context);
+}
+
+/** The marker keeps the share of an inbox while it has no files. Deleting the folder deletes the marker too. */
+async function markFolder(context: ObjectContext): Promise<void> {
+  const { resource, found } = context;
+  if (isFile(resource.name, found.object)) return;
+  const mark = async () => {
+    const target = await openOther(context, 'write', { ...resource, name: folderPrefix(resource.name) });
+    if (target.found.object === null) await putObject(target, FOLDER_MARKER);
+  };
+  // A quota, a policy or a full store may refuse the marker. The share then ends with the folder's last file.
+  await mark().catch((error: unknown) => {
+    if (!(error instanceof ObjectError) && ArchipelagoError.from(error, 'marking a folder').code !== 'no-space')
+      throw error;
+  });
 }
 
 export const hasSharing = ({ found }: RequestContext): boolean =>

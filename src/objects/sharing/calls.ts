@@ -21,8 +21,12 @@ export interface AccessFence {
 
 /** An absent field changes nothing. */
 export interface SharingChange extends AccessFence, CopiedChange {
-  /** Replaces the share. An empty list removes it. */
+  /** Replaces the share. An empty list removes it, or leaves `.none` below another share or a folder link. */
   readonly grants?: readonly RequestedGrant[];
+  /** An empty list gives the path the readers of the folders above. */
+  readonly allowsExposure?: true;
+  /** The caller also revokes below the path. Otherwise a change is refused if a path there keeps what it revokes. */
+  readonly isPartOfRevocation?: true;
   /** The present entries of the path's own share must have this `formatGrants` text. */
   readonly expectedGrants?: string;
   /** A new public link in its stored form; see `republish` if the path has one. An empty one revokes the link. */

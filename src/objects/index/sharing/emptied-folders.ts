@@ -1,6 +1,7 @@
 /**
- * A folder link ends in the step that removes the folder's last file, so it never serves a new folder of that name.
- * Folder markers do not keep it, because rclone leaves them behind. A folder without files ends with its last marker.
+ * The link and the share of a folder end in the step that removes its last file, so they never open a new folder of
+ * that name. The folder's own marker `NAME/` keeps its share, as for an emptied inbox. No other marker keeps anything,
+ * because rclone leaves them behind. A folder without files ends with its last marker.
  */
 import type { Clock } from '../../../base/index.ts';
 import type { TableEntry } from '../../../mapper/index.ts';
@@ -13,27 +14,44 @@ import { countedAudiences, sharedPathOf, tallyKey } from '../../sharing/records.
 import { noteRevocation } from '../revocations.ts';
 import type { Step } from '../step.ts';
 import { afterDeletion } from './ended-access.ts';
-import { storePath } from './share-steps.ts';
+import { endShare, isEndable, storePath } from './share-steps.ts';
+
+/** The folders whose shares and links a step's move is carrying to a reserved path. */
+const carriedFolders = new WeakMap<Step, readonly string[]>();
 
 /** Decides at the end of the step, which may also store another version or the new name of the removed object. */
 export function endLinksOfEmptied(step: Step, clock: Clock, removed: ObjectKey): void {
   step.need(folderKeysOf(removed));
   step.changeAtEnd(() => {
-    for (const path of findEmptied(step, removed)) {
-      storePath(step, clock, { ...removed, name: path.name }, path, afterDeletion(step, removed, path, { link: '' }));
-      // A restore from a backup would otherwise return the link, whatever has the folder's name by then.
+    const endsShare = (path: SharedPath) =>
+      !carriedFolders.get(step)?.includes(path.name) && isDue(step, removed, path);
+    for (const path of findEmptied(step, removed, (each) => hasFolderLink(each) || endsShare(each))) {
+      const key = { ...removed, name: path.name };
+      if (hasFolderLink(path)) storePath(step, clock, key, path, afterDeletion(step, removed, path, { link: '' }));
+      if (endsShare(path)) endShare(step, clock, key);
+      // A restore from a backup would otherwise return them, whatever has the folder's name by then.
       noteRevocation(step, clock, removed, 'folderLink');
     }
   });
 }
 
-/** A link whose new path is reserved must last until its move finishes. Meanwhile it serves nothing. */
+/** A share or link whose new path is reserved must last until its move finishes. Meanwhile the link serves nothing. */
 export function suspendLinksOfMoved(step: Step, clock: Clock, from: MoveEnd, to: MoveEnd): void {
-  const origins = pathsAbove(to.name).flatMap((path) => originOf(to, path, from) ?? []);
+  const [source, target] = [from, to].map((end) => ({ ...end, name: folderPrefix(end.name) })) as [MoveEnd, MoveEnd];
+  const origins = pathsAbove(target.name).flatMap((path) => originOf(target, path, source) ?? []);
   if (origins.length === 0) return;
-  for (const path of findEmptied(step, from))
-    if (origins.includes(path.name))
-      storePath(step, clock, { ...from, name: path.name }, path, { ...path, link: setMoving(path.link, true) });
+  carriedFolders.set(step, origins);
+  for (const path of findEmptied(step, from, (each) => hasFolderLink(each) && origins.includes(each.name)))
+    storePath(step, clock, { ...from, name: path.name }, path, { ...path, link: setMoving(path.link, true) });
+}
+
+const hasFolderLink = ({ link }: SharedPath): boolean => isFolderLink(link) && !isMovingLink(link);
+
+/** Whether the share ends if its folder is empty. It also covers a file with the name of the folder. */
+function isDue(step: Step, place: ObjectKey, path: SharedPath): boolean {
+  if (!step.supports('completeRevocations') || !isEndable(path)) return false;
+  const [own, marker] = [path.name, folderPrefix(path.name)].map((name) => step.get(objectKey({ ...place, name })));
+  return marker === null && !(own && isFileEntry(own));
 }
 
 /** Innermost first. The name may be the marker of a folder, with or without its slash. */
@@ -42,12 +60,13 @@ export const folderKeysOf = (key: ObjectKey): Uint8Array[] =>
 
 export const isFileEntry = (entry: TableEntry): boolean => isFile(placeOf(entry.key).name, objectOf(entry));
 
-function findEmptied(step: Step, removed: ObjectKey): SharedPath[] {
+function findEmptied(step: Step, removed: ObjectKey, isAffected: (path: SharedPath) => boolean): SharedPath[] {
   const removedKey = objectKey(removed);
   const matches = (entry: TableEntry) => isFileEntry(entry) || !isFileEntry(step.original(removedKey)!);
-  const emptied = folderKeysOf(removed)
-    .flatMap((key) => sharedPathOf(step.get(key)) ?? [])
-    .filter(({ link }) => isFolderLink(link) && !isMovingLink(link))
+  const paths = folderKeysOf(removed).flatMap((key) => sharedPathOf(step.get(key)) ?? []);
+  step.need(paths.flatMap(({ name }) => [name, folderPrefix(name)]).map((name) => objectKey({ ...removed, name })));
+  const emptied = paths
+    .filter(isAffected)
     .filter(
       ({ name }) =>
         !step.hasAny({ prefix: objectKey({ ...removed, name: folderPrefix(name) }), removed: removedKey, matches }),

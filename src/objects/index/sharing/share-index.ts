@@ -40,6 +40,7 @@ import {
 } from '../../sharing/records.ts';
 import { changeAccount } from '../container-changes.ts';
 import { objectKeys, readAccount, readObject } from '../replace-object.ts';
+import { noteRevocation } from '../revocations.ts';
 import { firstEntry } from '../scans.ts';
 import type { Step, Steps } from '../step.ts';
 import { withoutEndedGrants } from './ended-access.ts';
@@ -111,7 +112,9 @@ export class ShareIndex {
       if (!path.grants.some(admitsUsers) || (!isFolder && path.name !== name)) continue;
       if ((await this.table.get(objectKey(place))) === null && !(await hasContent(this.table, place))) due.push(path);
     }
-    await this.inBatches(key, [...due], (step, each) => endShare(step, this.clock, each));
+    await this.inBatches(key, [...due], (step, each) => {
+      if (endShare(step, this.clock, each)) noteRevocation(step, this.clock, each, 'share');
+    });
     return due.length;
   }
 

@@ -1,8 +1,17 @@
 /** The parts of steps that change shares and links, together with all records that derive from them. */
 import type { Clock } from '../../../base/index.ts';
+import type { TableEntry } from '../../../mapper/index.ts';
 import type { Refused } from '../../calls.ts';
 import { accountOf, containerEntry, containerOf } from '../../codec.ts';
-import { accountKey, audienceKey, containerKey, linkKey, type ObjectKey, shareKey } from '../../core/keys.ts';
+import {
+  accountKey,
+  audienceKey,
+  containerKey,
+  linkKey,
+  type ObjectKey,
+  objectKey,
+  shareKey,
+} from '../../core/keys.ts';
 import type { Headers, ObjectRecord } from '../../core/records.ts';
 import type { AccessFence, SharingChange } from '../../sharing/calls.ts';
 import { beforeDeletion, isLive, withEnded, withoutEnded } from '../../sharing/ended.ts';
@@ -21,14 +30,15 @@ import {
 } from '../../sharing/grants.ts';
 import { isFolderLink, parseLink, republish } from '../../sharing/links.ts';
 import {
+  folderPrefix,
   isFolderMarker,
   isTooDeep,
-  linkedFoldersOf,
   nearestShare,
   pathsAbove,
   type SharedPath,
 } from '../../sharing/paths.ts';
 import * as records from '../../sharing/records.ts';
+import * as rules from '../../sharing/revocation.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
 import { noteRevocation } from '../revocations.ts';
 import type { Step } from '../step.ts';
@@ -57,7 +67,11 @@ export function changeSharing(
   if (change.expectedGrants !== undefined && change.expectedGrants !== formatGrants(before?.grants ?? []))
     return { refused: 'unmet' };
   const owner = { account, headers: ownerHeaders(step, account) };
-  const grants = change.grants ? resolveGrants(change.grants, owner, before?.grants ?? []) : (before?.grants ?? []);
+  const requested = change.grants && resolveGrants(change.grants, owner, before?.grants ?? []);
+  const isGuarded = step.supports('completeRevocations') && !change.isCopied;
+  if (isGuarded && leavesInnerAccess(step, key, requested, change)) return { refused: 'access-remains' };
+  const staysHidden = isGuarded && requested?.length === 0 && !change.allowsExposure;
+  const grants = staysHidden ? rules.keepHidden(sharedNameAt(step, key), []) : (requested ?? before?.grants ?? []);
   const isFolder = object === null || isFolderMarker(object) || name.endsWith('/');
   if (change.link && isFolder && !isFolderLink(change.link))
     return { refused: object === null ? 'nothing-to-publish' : 'public-folder' };
@@ -86,6 +100,22 @@ export function changeSharing(
   return change.grants?.some(({ text }) => text !== NO_GRANT.text) ? claimBucket(step, key) : null;
 }
 
+/** A step cannot change all paths inside a folder, so it refuses a revocation that would miss one. */
+function leavesInnerAccess(step: Step, key: ObjectKey, grants: readonly Grant[] | undefined, change: SharingChange) {
+  if (change.isPartOfRevocation) return false;
+  const headers = ownerHeaders(step, key.account);
+  const target = { name: key.name, find: (name: string) => readPath(step, { ...key, name }) };
+  if (grants !== undefined && !grants.some(admitsUsers)) step.need(keysAbove(key));
+  const endsLinks = change.link === '' && isFolderLink(target.find(key.name)?.link ?? '');
+  const revocation = { ...rules.revocationByChange(target, grants, change, headers), endsLinks, hides: false };
+  const matches = (entry: TableEntry) => {
+    const path = records.sharedPathOf(entry)!;
+    return path.name !== key.name && rules.givesRevoked(path, revocation, headers);
+  };
+  const prefix = shareKey({ ...key, name: folderPrefix(key.name) });
+  return rules.revokesAny(revocation) && step.hasAny({ prefix, removed: shareKey(key), matches });
+}
+
 /** A new share hides its path from those above it. */
 function reducesAccess(step: Step, key: ObjectKey, before: readonly Grant[], after: readonly Grant[]): boolean {
   if (before.length === 0) return after.length > 0 && isOpenFromAbove(step, key);
@@ -105,20 +135,30 @@ export function endSharingOfObject(step: Step, clock: Clock, key: ObjectKey): vo
   const stays = before.isFolder || isOpenFromAbove(step, key);
   const link = isFolderLink(before.link) ? before.link : '';
   storePath(step, clock, key, before, afterDeletion(step, key, before, { link, grants: stays ? before.grants : [] }));
+  if (!stays || before.isFolder || !step.supports('completeRevocations')) return;
+  // The object has expired if another one has its name already. An older version may still take the name.
+  if (step.get(objectKey(key)) !== null) endShare(step, clock, key);
+  else step.changeAtEnd(() => step.get(objectKey(key)) === null && endShare(step, clock, key));
 }
 
-/** Ends the share of a path without objects. A later file there stays hidden from whom the share excluded. */
-export function endShare(step: Step, clock: Clock, key: ObjectKey): void {
+/**
+ * Ends the share of a path without objects, and returns whether it had one. A later file there stays hidden from whom
+ * the share excluded.
+ */
+export function endShare(step: Step, clock: Clock, key: ObjectKey): boolean {
   const before = readPath(step, key);
-  if (before === null || !before.grants.some(admitsUsers) || before.grants.some(isReservation)) return;
+  if (before === null || !isEndable(before)) return false;
+  step.need(keysAbove(key));
   const find = (name: string) => {
     const path = readPath(step, { ...key, name });
     return path && beforeDeletion(path);
   };
   const grants = remainderOf({ ...key, find }, before.grants);
   storePath(step, clock, key, before, afterDeletion(step, key, before, { grants }));
-  noteRevocation(step, clock, key, 'share');
+  return true;
 }
+
+export const isEndable = ({ grants }: SharedPath): boolean => grants.some(admitsUsers) && !grants.some(isReservation);
 
 export function removeAudience(step: Step, clock: Clock, key: ObjectKey, audience: string): void {
   const before = readPath(step, key);
@@ -144,7 +184,7 @@ export function removePath(step: Step, clock: Clock, key: ObjectKey): void {
 /** `writer` is `ACCOUNT:USER`. */
 export function isWritableByShare(step: Step, key: ObjectKey, writer: string, needsOwnShare: boolean): boolean {
   const [account = '', user = ''] = writer.split(':');
-  const share = findShare(step, key, pathsAbove(key.name));
+  const share = nearestShare(key.name, sharedNameAt(step, key).find);
   const reader = { account, user, ...(needsOwnShare && { needsOwnShare }) };
   return accessOf(share?.grants ?? [], audiencesOf(reader, ownerHeaders(step, key.account))) === 'write';
 }
@@ -159,16 +199,14 @@ export function indexGroups(step: Step, clock: Clock, account: string, before: H
       step.put(records.audienceEntry(member, place, { count: 1, modifiedAtMs: clock.wallMs() }));
 }
 
-/** Whether a share or a folder link would reach the path if it had no share of its own. */
-function isOpenFromAbove(step: Step, key: ObjectKey): boolean {
-  if (findShare(step, key, pathsAbove(key.name).slice(1)) !== null) return true;
-  return linkedFoldersOf(key.name, (name) => (name === key.name ? null : readPath(step, { ...key, name }))).length > 0;
+const keysAbove = (key: ObjectKey) => pathsAbove(key.name).map((name) => shareKey({ ...key, name }));
+
+function sharedNameAt(step: Step, key: ObjectKey): rules.SharedName {
+  step.need(keysAbove(key));
+  return { name: key.name, find: (name) => readPath(step, { ...key, name }) };
 }
 
-function findShare(step: Step, key: ObjectKey, paths: readonly string[]): SharedPath | null {
-  step.need(paths.map((name) => shareKey({ ...key, name })));
-  return nearestShare(key.name, (name) => (paths.includes(name) ? readPath(step, { ...key, name }) : null));
-}
+const isOpenFromAbove = (step: Step, key: ObjectKey): boolean => rules.isOpenFromAbove(sharedNameAt(step, key));
 
 /** Returns the number of the container's shared paths. A path that has nothing left is removed. */
 export function storePath(
