@@ -2,8 +2,9 @@
 import { ArchipelagoError, forEachBounded } from '../base/portable.ts';
 import { parseGrantees, retryUnmet } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
-import { ACCOUNT_PREFIX, listPages, type Session, toHeader } from './protocol.ts';
-import { expectStatus } from './responses.ts';
+import { ACCOUNT_PREFIX, listPages, type Response, type Session, toHeader } from './protocol.ts';
+import { expectStatus, GatewayError, headerOf } from './responses.ts';
+import { cliOnly, phrase } from './wording.ts';
 
 const PARALLEL_LISTINGS = 16;
 /** The entry that admits no user. It keeps the shares and links of the folders above from applying. */
@@ -50,14 +51,31 @@ export async function getShare(session: Session, path: Path): Promise<Share> {
 }
 
 /** Calls `plan` again if another client has changed the expected share. No headers mean no change. */
-export function updateShare(session: Session, plan: () => Promise<ShareUpdate>): Promise<void> {
-  return retryUnmet(async () => {
-    const { path, headers, expected } = await plan();
-    if (Object.keys(headers).length === 0) return;
-    const condition = expected && { 'x-if-sharing': formatEntries(expected.read, expected.write) };
-    const resource = [path.account, path.container, path.name];
-    const request = { resource, query: { update: '' }, headers: { ...headers, ...condition } };
-    expectStatus(path, await session.send({ method: 'POST', ...request }), 202);
+export const updateShare = (session: Session, plan: () => Promise<ShareUpdate>): Promise<void> =>
+  retryUnmet(async () => postShare(session, await plan()));
+
+export async function postShare(session: Session, { path, headers, expected }: ShareUpdate): Promise<void> {
+  if (Object.keys(headers).length === 0) return;
+  const condition = expected && { 'x-if-sharing': formatEntries(expected.read, expected.write) };
+  const resource = [path.account, path.container, path.name];
+  const request = { resource, query: { update: '' }, headers: { ...headers, ...condition } };
+  const response = await session.send({ method: 'POST', ...request });
+  refuseRemainingAccess(path, response);
+  expectStatus(path, response, 202);
+}
+
+/** Each line of the body after the first names a reader. */
+export function refuseRemainingAccess(path: Path, response: Response): void {
+  if (headerOf(response, 'x-error-code') !== 'access-remains') return;
+  const text = new TextDecoder().decode(response.body ?? undefined);
+  throw remainingAccessError(path, text.trim().split('\n').slice(1));
+}
+
+export function remainingAccessError(path: Path, readers: readonly string[]): GatewayError {
+  return new GatewayError('conflict', phrase`the change was made, but access to ${path} continues:`, {
+    details: readers.map((reader) => [reader]),
+    hint: ['end that access where it is given', cliOnly('--read .none hides a path from the folders above')],
+    gatewayCode: 'access-remains',
   });
 }
 

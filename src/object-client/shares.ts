@@ -1,38 +1,15 @@
-/** Changes and lists the shares and public links of objects and folders. */
-import { ArchipelagoError } from '../base/portable.ts';
+/** Changes and shows the shares and public links of objects and folders. */
+import { ArchipelagoError, type ListedReader } from '../base/portable.ts';
 import { Container } from './container.ts';
-import { warningFor } from './failures.ts';
-import { checkGrantees, type Group, listGroups, withGrantees, withoutGrantees } from './groups.ts';
-import { listInnerShares, type Revocation, remainingAccess, revokeInside, revokeInTrash } from './inner-shares.ts';
-import { listMembers } from './keys.ts';
+import { ignoreCodes } from './failures.ts';
+import { checkGrantees, type Group, listGroups, withGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
 import { ACCOUNT_PREFIX, type Session } from './protocol.ts';
+import { fetchReaders } from './reader-lists.ts';
 import { expectStatus, headerOf } from './responses.ts';
-import {
-  getShare,
-  ignoreUnshared,
-  listShareRows,
-  listSharers,
-  NO_USER,
-  type Path,
-  type Share,
-  shareOf,
-  sharingHeader,
-  updateShare,
-} from './share-requests.ts';
-
-const MAX_NAMED = 20;
-
-interface ReceivedShare {
-  readonly path: string;
-  readonly access: 'read' | 'write';
-}
-
-export interface ShareListing {
-  readonly shared: readonly Share[];
-  readonly sharedWithMe: readonly ReceivedShare[];
-  readonly groups: readonly Group[];
-}
+import { revokeAccess } from './revocations.ts';
+import { withoutRemoved } from './share-listing.ts';
+import { getShare, NO_USER, type Path, type Share, sharingHeader, updateShare } from './share-requests.ts';
 
 export interface ShareChange {
   readonly read: readonly string[];
@@ -40,141 +17,74 @@ export interface ShareChange {
   readonly isPublic: boolean;
   /** In seconds. Without it, a new link is permanent, and a working one keeps its expiry. */
   readonly expiresAfter?: number | 'never' | undefined;
-  /** Removes what the other fields name, or everything if they name nothing. */
+  /** Removes what the other fields name, or everything if they name nothing, at and below the path. */
   readonly revokes: boolean;
-  /** Also revokes in the shares and links below the path. */
-  readonly isRecursive?: boolean;
 }
 
 export interface ShareResult extends Share {
   /** The nearest share above the path. It decides only if the path has no grantees of its own. */
   readonly parent: Share | null;
-  /** After a revocation: the parts of the shares and links below the path that still give that access. */
-  readonly inner?: readonly Share[];
+  /** All readers of the path, for any cause. Null if the gateway has not listed them. */
+  readonly readers: readonly ListedReader[] | null;
+  /** After a revocation. It is empty, because a revocation that leaves access inside the folder fails. */
+  readonly inner?: readonly never[];
   readonly warnings: string[];
 }
 
 const hasGrantees = ({ read, write }: Pick<Share, 'read' | 'write'>): boolean => read.length + write.length > 0;
 
 /** A change that names nothing and revokes nothing only returns the share. */
-// biome-ignore lint/complexity/noExcessiveCognitiveComplexity: this function is older than the limit.
 export async function changeShare(
   session: Session,
   location: ObjectLocation,
-  given: ShareChange,
+  change: ShareChange,
 ): Promise<ShareResult> {
   if (location.name === '')
     throw new ArchipelagoError('invalid-argument', `${formatLocation(location)} is a bucket`, {
       hint: 'share an object or a folder in it, or set the ACLs of the bucket with `swift post`',
     });
-  const spellings = [location.name, `${location.name}/`].map((name) => ({ ...location, name }));
-  const path = spellings[location.isFolder ? 1 : 0]!;
+  const { isFolder: _, ...stem } = location;
+  const path = location.isFolder ? otherSpelling(stem) : stem;
   // This also rejects a user who is no owner, to whom every path would seem unshared.
   const groups = await listGroups(session, location.account);
-  const change = resolveGroups(groups, location.account, given);
-  const warnings: string[] = [];
-  const revocation = revocationOf(change);
-  const findRemaining = (share: Share) => remainingAccess({ account: location.account, groups }, share, revocation);
-  let hadGrantees = false;
-  if (change.revokes) {
-    // `a` and `a/` are two shares on the server. Whichever the user types, access to the folder must end.
-    const before = await Promise.all(spellings.map((each) => getShare(session, each)));
-    for (const each of spellings) await updateShare(session, () => planRevocation(session, each, change));
-    hadGrantees = before.some(hasGrantees);
-    await (change.isRecursive ? revokeInside : revokeInTrash)(session, location, revocation);
-    for (const right of change.isRecursive ? [] : (['read', 'write'] as const)) {
-      const granted = before.flatMap((share) => share[right]);
-      for (const grantee of withoutGrantees(given[right], granted))
-        if (!isGroupOf(location.account, grantee, granted))
-          warnings.push(`'${grantee}' was not in the ${right} list of ${formatLocation(path)}`);
-    }
-  } else if (hasGrantees(change) || change.isPublic) await grant(session, path, change);
+  const warnings = change.revokes ? await revoke(session, stem, change) : [];
+  if (!change.revokes && (hasGrantees(change) || change.isPublic))
+    await grant(session, path, resolveGroups(groups, location.account, change));
   const [own, { parent, linkedFolders }] = await Promise.all([getAccess(session, path), findAbove(session, path)]);
   const twin = await getShare(session, otherSpelling(path));
   const { publicUrl, isFolderLink, publicExpiresAt } = twin;
   const folderLink = own.publicUrl === null &&
     isFolderLink && { publicUrl, isFolderLink, ...(publicExpiresAt && { publicExpiresAt }) };
-  const share = { ...own, ...folderLink };
+  const listed = await fetchReaders(session, path).catch(ignoreCodes('forbidden'));
+  // The list is that of the share that decides.
+  const present = (each: Share) => withoutRemoved(each, listed && [...listed.readers, ...listed.denied]);
+  const share = { ...present(own), ...folderLink };
   for (const folder of hasGrantees(share) ? [] : linkedFolders) {
     const until = folder.publicExpiresAt ? ` until ${folder.publicExpiresAt}` : '';
     warnings.push(`the public URL of ${folder.path} covers this path${until}; --read .none hides it`);
   }
   if (hasGrantees(share) && !(await exists(session, location)))
     warnings.push(`no object is at or below ${share.path} yet`);
-  if (!change.revokes) {
-    warnings.push(...(await memberNameWarnings(session, location.account, [...change.read, ...change.write])));
-    return { ...share, parent, warnings };
-  }
-  const deciding = [share, twin].find(hasGrantees) ?? parent ?? share;
-  const kept = findRemaining({ ...deciding, publicUrl: null });
-  if (hadGrantees && ![share, twin].some(hasGrantees) && admitsUsers(deciding))
-    warnings.push(`without its last grant, the path is open to the users of ${deciding.path}; --read .none hides it`);
-  else if (kept !== null) warnings.push(`the access continues through ${describeAccess(kept)}`);
-  const inner = (await listInnerShares(session, location)).flatMap(({ name: _, ...each }) => findRemaining(each) ?? []);
-  return { ...share, parent, inner, warnings: [...warnings, ...innerWarnings(inner, change)] };
+  const above = parent && (hasGrantees(own) ? parent : present(parent));
+  return { ...share, parent: above, readers: listed?.readers ?? null, ...(change.revokes && { inner: [] }), warnings };
 }
 
-/** A name without a colon is an account, which may belong to another tenant. */
-export async function memberNameWarnings(session: Session, account: string, entries: readonly string[]) {
-  const names = entries.filter((entry) => /^[^:.*][^:]*$/.test(entry));
-  if (names.length === 0 || account !== session.account) return [];
-  return listMembers(session).then(
-    (members) =>
-      members
-        .filter(({ name }) => names.includes(name))
-        .map(({ name }) => `'${name}' is an account; for your member, revoke it and grant to ${account}:${name}`),
-    (error: unknown) => [warningFor('the names of your members')(error)],
-  );
-}
-
-const admitsUsers = ({ read, write }: Share): boolean => [...read, ...write].some((entry) => entry !== NO_USER);
-
-function revocationOf(change: ShareChange): Revocation {
+/** Returns warnings. */
+async function revoke(session: Session, path: Path, change: ShareChange): Promise<string[]> {
   const isComplete = !hasGrantees(change) && !change.isPublic;
-  return { read: isComplete ? 'all' : change.read, write: change.write, endsLinks: isComplete || change.isPublic };
-}
-
-function describeAccess({ path, read, write, publicUrl }: Share): string {
-  return `${path} (${[...new Set([...read, ...write]), ...(publicUrl === null ? [] : ['public URL'])].join(', ')})`;
-}
-
-function innerWarnings(inner: readonly Share[], { isRecursive }: ShareChange): string[] {
-  if (inner.length === 0) return [];
-  const named = inner.slice(0, MAX_NAMED).map((share) => `the access continues through ${describeAccess(share)}`);
-  const more = inner.length > MAX_NAMED ? [`and through ${inner.length - MAX_NAMED} more paths in the folder`] : [];
-  const remedy = isRecursive
-    ? 'these entries also admit other users, so revoke each by its own name, or change its group'
-    : 'these paths have shares or links of their own; repeat the command with --recursive to revoke there too';
-  return [...named, ...more, remedy];
-}
-
-/** Returns the shares of the user's own account, and those of any account that name the user. */
-export async function listShares(session: Session): Promise<ShareListing> {
-  const [sharers, groups] = await Promise.all([listSharers(session), listGroups(session).catch(ignoreUnshared)]);
-  const [shared, sharedWithMe]: [Share[], ReceivedShare[]] = [[], []];
-  for (const { path, row } of await listShareRows(session, new Set([session.account, ...sharers]))) {
-    const share = shareOf(path, row);
-    const access = row.x_object_allowed_to;
-    if (access === 'read' || access === 'write') sharedWithMe.push({ path: share.path, access });
-    else if (path.account === session.account) shared.push(share);
-  }
-  return { shared, sharedWithMe, groups };
+  const [read, write] = [isComplete ? 'all' : checkGrantees(change.read), checkGrantees(change.write)] as const;
+  const unmatched = await revokeAccess(session, path, { read, write, links: isComplete || change.isPublic });
+  return unmatched.map((entry) => `no share at or below ${formatLocation(path)} gave '${entry}' that access`);
 }
 
 /** Qualifies the name of a group with its account. `AUTH_NAME` still means an account of the same name. */
 function resolveGroups(groups: readonly Group[], account: string, change: ShareChange): ShareChange {
   const [read, write] = [checkGrantees(change.read), checkGrantees(change.write)];
-  const resolve = (grantee: string) => {
-    const qualified = `${ACCOUNT_PREFIX}${account}:${grantee.toLowerCase()}`;
-    // The group may have been removed since it was named in the share.
-    if (change.revokes) return [grantee, qualified];
-    return groups.some(({ name }) => name === grantee.toLowerCase()) ? qualified : grantee;
-  };
-  return { ...change, read: read.flatMap(resolve), write: write.flatMap(resolve) };
-}
-
-function isGroupOf(account: string, name: string, grantees: readonly string[]): boolean {
-  return withoutGrantees([`${account}:${name.toLowerCase()}`], grantees).length === 0;
+  const resolve = (grantee: string) =>
+    groups.some(({ name }) => name === grantee.toLowerCase())
+      ? `${ACCOUNT_PREFIX}${account}:${grantee.toLowerCase()}`
+      : grantee;
+  return { ...change, read: read.map(resolve), write: write.map(resolve) };
 }
 
 async function grant(session: Session, path: Path, change: ShareChange): Promise<void> {
@@ -182,10 +92,11 @@ async function grant(session: Session, path: Path, change: ShareChange): Promise
     updateShare(session, async () => {
       if (!hasGrantees(change)) return { path, headers: more };
       const expected = await getShare(session, path);
-      const grants = sharingHeader(
-        withGrantees(expected.read, change.read),
-        withGrantees(expected.write, change.write),
-      );
+      // Next to other entries, `.none` would hide nothing.
+      const hides = [...change.read, ...change.write].every((entry) => entry === NO_USER);
+      const grants = hides
+        ? sharingHeader([NO_USER], [])
+        : sharingHeader(withGrantees(expected.read, change.read), withGrantees(expected.write, change.write));
       return { path, headers: { ...grants, ...more }, expected };
     });
   if (!change.isPublic) return update({});
@@ -216,21 +127,6 @@ async function isFolder(session: Session, path: Path): Promise<boolean> {
   throw new ArchipelagoError('not-found', `there is no object or folder ${formatLocation(path)}`, {
     hint: 'upload it before you publish it',
   });
-}
-
-async function planRevocation(session: Session, path: Path, change: ShareChange) {
-  const share = await getAccess(session, path);
-  const removed = hasGrantees(change) || change.isPublic ? change : { ...share, isPublic: true };
-  const [read, write] = [withoutGrantees(share.read, removed.read), withoutGrantees(share.write, removed.write)];
-  const hasChanged = read.length + write.length < share.read.length + share.write.length;
-  // The removal of one user must not publish the path. Only that of the whole share, or of `.none`, does so.
-  const losesLastUser = hasChanged && read.length + write.length === 0 && removed === change && admitsUsers(share);
-  const staysHidden = losesLastUser && (await findAbove(session, path)).linkedFolders.length > 0;
-  const headers = {
-    ...(hasChanged && sharingHeader(staysHidden ? [NO_USER] : read, write)),
-    ...(removed.isPublic && share.publicUrl !== null && { 'x-object-public': 'false' }),
-  };
-  return { path, headers, expected: share };
 }
 
 /** Like `getShare`, but also finds an object that S3's ACL has made public, which no listing shows. */

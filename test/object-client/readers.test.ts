@@ -27,8 +27,7 @@ async function start(parts: Partial<WorldParts> = {}) {
     before: await movers.access(),
     cp: (from: string, to: string, keepsHidden = false, user?: string) =>
       as((session) => copyObjects(session, at(from), at(to), { ...common, keepsHidden }), user),
-    rm: (path: string, endsShares = true) =>
-      as((session) => removeObjects(session, at(path), { ...common, endsShares })),
+    rm: (path: string) => as((session) => removeObjects(session, at(path), common)),
     restore: (path: string, keepsAccess = true) =>
       as((session) => new Trash(session, at(path)).restore({ isRecursive: true, keepsAccess })),
   };
@@ -55,8 +54,8 @@ describe('a copy', () => {
 
   it('is refused if it cannot stay hidden', async () => {
     const { cp, must, share, paths } = await start();
-    const before = await paths();
     await share('box/notes', 'write=other;read=third');
+    const before = await paths();
     await share('box/notes/private/', 'read=other');
     await expect(cp('box/notes/private/pay', 'box/notes/', true, 'other:bob')).rejects.toThrow('more readers');
     await must('POST', 'attic', { 'x-container-read': '.r:*' });
@@ -66,42 +65,7 @@ describe('a copy', () => {
 });
 
 describe('a deletion', () => {
-  it('leaves the share of a folder, and each command that meets it warns', async () => {
-    const { rm, cp, sync, write, warnings, shares, ...movers } = await start();
-    await rm('box/notes', false);
-    await cp('attic/open/x', 'box/notes/private/');
-    expect(warnings).toEqual([
-      expect.stringMatching(/stay shared.*box\/notes, .*--end-shares/),
-      expect.stringMatching(/empty paths .*notes\/private\/; .*--end-shares/),
-    ]);
-    await movers.must('DELETE', 'box/notes/private/x');
-    write({ 'local/new': '1' });
-    await sync('local', 'object:/demo/box/notes', { onWarning: (warning) => void warnings.push(warning) });
-    expect(warnings[2]).toMatch(/empty paths .*box\/notes; /);
-    await movers.must('DELETE', 'box/notes/new');
-    expect(await rm('box/notes')).toBe(0);
-    expect(await shares()).toEqual({
-      'attic/open': 'read=other',
-      'box/notes/diary': 'read=.none',
-      'box/notes/private/': 'read=.none',
-    });
-  });
-
-  it('by sync warns of the shared folders that it has emptied, and of no others', async () => {
-    const { sync, write, share, warnings } = await start();
-    await share('box/notes/unused/', 'read=other');
-    write({ 'local/plan': '1' });
-    await sync('local', 'object:/demo/box/notes', {
-      deletes: true,
-      confirmExposure: async () => true,
-      onWarning: (warning) => void warnings.push(warning),
-    });
-    expect(warnings).toEqual([
-      expect.stringMatching(/stay shared.*: \S+notes\/diary, \S+notes\/private\/; .*--end-shares/),
-    ]);
-  });
-
-  it('ends the grants on request, and a restore returns them', async () => {
+  it('ends the grants, and a restore returns them', async () => {
     const { rm, restore, access, before, swift, readers } = await start();
     await rm('box/notes');
     expect((await send(swift, { method: 'GET', path: 'demo' }, readers.eve)).status).toBe(403);

@@ -4,19 +4,19 @@ import { SortedTable } from '../../chaos/fixtures/sorted-table.ts';
 import { changeGroup } from '../../src/object-client/groups.ts';
 import { parseLocation } from '../../src/object-client/location.ts';
 import { withSession } from '../../src/object-client/session.ts';
-import { changeShare, listShares, type ShareChange } from '../../src/object-client/shares.ts';
-import type { CredentialService } from '../../src/objects/auth/credential-service.ts';
+import { listShares } from '../../src/object-client/share-listing.ts';
+import { changeShare, type ShareChange } from '../../src/object-client/shares.ts';
 import { newWorld } from '../gateway/swift/world.ts';
 import { startGateway } from './support.ts';
 
 const BOX = 'object:/demo/box';
 
 async function startSharing(table = new SortedTable()) {
-  const members: CredentialService['members'] = async () => [{ name: 'carl', keys: [] }];
-  const gateway = await startGateway({ table, credentialService: { members } as CredentialService });
+  const gateway = await startGateway({ table });
   await gateway.store({ 'a/x': '1', 'a/y': '3', 'a/z': '4', ab: '2' });
   const nothing = { read: [], write: [], isPublic: false, revokes: false };
   return {
+    users: gateway.users,
     share: (name: string, change: Partial<ShareChange> = {}, user?: string) =>
       withSession(gateway.sessionOf(user), (session) =>
         changeShare(session, parseLocation(`${BOX}/${name}`), { ...nothing, ...change }),
@@ -28,85 +28,16 @@ async function startSharing(table = new SortedTable()) {
   };
 }
 
-describe('a revocation on a folder', () => {
-  const REFUSED = { code: 'forbidden' };
-
-  it('names the inner shares that still admit the user, and ends those of that user alone', async () => {
-    const { share, group, download } = await startSharing();
-    await group('team', ['other', 'third']);
-    await share('a/', { read: ['other:bob', 'third'] });
-    await share('a/x', { read: ['demo:carl'], write: ['AUTH_other:bob'], isPublic: true });
-    await share('a/y', { read: ['team'] });
-    await share('a/z', { read: ['other:eve', 'otherwise'] });
-    await share('ab', { read: ['other:bob'] });
-    const inGroup = { path: `${BOX}/a/y`, read: ['AUTH_demo:team'], write: [], publicUrl: null };
-    expect(await share('a', { revokes: true, read: ['other:bob'] })).toMatchObject({
-      inner: [{ path: `${BOX}/a/x`, read: [], write: ['AUTH_other:bob'], publicUrl: null }, inGroup],
-      warnings: ['a/x (AUTH_other:bob)', 'a/y (AUTH_demo:team)', '--recursive'].map((text) =>
-        expect.stringContaining(text),
-      ),
-    });
-    await download('a/x');
-    expect((await share('a', { revokes: true, read: ['other:bob'], isRecursive: true })).inner).toEqual([inGroup]);
-    await expect(download('a/x')).rejects.toMatchObject(REFUSED);
-    expect(await share('a/x')).toMatchObject({ read: ['demo:carl'], publicUrl: expect.any(String) });
-    expect((await share('a/z')).read).toEqual(['other:eve', 'otherwise']);
-    await download('ab');
-  });
-
-  it('keeps a path hidden that loses its last entry, and leaves readers when it revokes writing', async () => {
-    const { share, download } = await startSharing();
-    await share('a', { read: ['other'], write: ['third'] });
-    await share('a/x', { write: ['third:eve'] });
-    await share('a/y', { read: ['third'] });
-    expect((await share('a', { revokes: true, write: ['third'], isRecursive: true })).inner).toEqual([]);
-    expect([(await share('a/x')).read, (await share('a/y')).read]).toEqual([['.none'], ['third']]);
-    await expect(download('a/x')).rejects.toMatchObject(REFUSED);
-  });
-
-  it('names and ends all inner shares and links, if it names nothing', async () => {
-    const { share, download } = await startSharing();
-    await share('a', { read: ['other'] });
-    await share('a/x', { read: ['*'] });
-    const { publicUrl } = await share('a/y', { isPublic: true });
-    await share('a/z', { read: ['.none'] });
-    expect((await share('a', { revokes: true })).inner).toMatchObject([{ read: ['*'] }, { publicUrl }]);
-    expect(await share('a', { revokes: true, isRecursive: true })).toMatchObject({ inner: [], warnings: [] });
-    await expect(download('a/x')).rejects.toMatchObject(REFUSED);
-    expect((await fetch(publicUrl!)).status).toBe(404);
-  });
-
-  it("does not open a path to a folder's link by removing its last user", async () => {
-    const { share } = await startSharing();
-    const { publicUrl } = await share('a', { isPublic: true });
-    await share('a/x', { read: ['demo:carl'] });
-    expect((await share('a/x', { revokes: true, read: ['demo:carl'] })).read).toEqual(['.none']);
-    expect((await fetch(`${publicUrl}/x`)).status).toBe(404);
-    await share('a/x', { revokes: true, read: ['.none'] });
-    expect((await fetch(`${publicUrl}/x`)).status).toBe(200);
-  });
-
-  it('warns if the folder above, or another entry, now admits users', async () => {
-    const { share } = await startSharing();
-    const revoke = async (name: string, entry: string) =>
-      (await share(name, { revokes: true, read: [entry] })).warnings;
-    await share('a', { read: ['other', 'other:bob', 'third'] });
-    await share('a/x', { read: ['demo:carl'] });
-    expect(await revoke('a/x', 'demo:carl')).toEqual([expect.stringContaining(`open to the users of ${BOX}/a;`)]);
-    expect(await revoke('a/', 'other:bob')).toEqual([`the access continues through ${BOX}/a (other)`]);
-    expect(await revoke('a/', 'third')).toEqual([]);
-  });
-});
-
 describe('share', () => {
   it('loses no grant and no revocation among concurrent commands', async () => {
-    const { share, group } = await startSharing();
+    const { share, group, users } = await startSharing();
     const change = (name: string, revokes = false) => [
       share('a', { read: [name], revokes }),
       group('team', [name], revokes),
     ];
     await Promise.all(change('old'));
     const added = ['u1', 'u2', 'u3', 'u4'];
+    for (const name of added) users.set(`${name}:admin`, 'owner');
     await Promise.all([...change('old', true), ...added.flatMap((name) => change(name))]);
     expect([(await share('a')).read.toSorted(), (await group('team', [])).members.toSorted()]).toEqual([added, added]);
   });
@@ -128,7 +59,8 @@ describe('share', () => {
     const link = { publicUrl, isFolderLink: true, publicExpiresAt: expect.any(String) };
     expect(await share('a/', { isPublic: true, expiresAfter: 3600 })).toMatchObject(link);
     expect((await list()).shared).toMatchObject([link]);
-    expect((await share('a/x', { revokes: true })).warnings).toEqual([expect.stringContaining('covers this path')]);
+    expect((await share('a/x')).warnings).toEqual([expect.stringContaining('covers this path')]);
+    await expect(share('a/x', { revokes: true })).rejects.toMatchObject({ gatewayCode: 'access-remains' });
     await share('a/', { revokes: true });
     expect((await fetch(`${publicUrl}/x`)).status).toBe(404);
     await expect(share('typo', { isPublic: true })).rejects.toMatchObject({ code: 'not-found' });
@@ -142,10 +74,10 @@ describe('share', () => {
     expect(await share('ab', { read: ['demo:carl', 'other'], write: ['demo:carl'] })).toMatchObject(all);
     expect(await share('a')).toMatchObject({ read: [], write: [], publicUrl: null });
     await download('ab');
-    expect(await share('ab', { revokes: true, read: ['AUTH_other'], write: ['other'] })).toMatchObject({
+    expect(await share('ab', { revokes: true, read: ['AUTH_other'], write: ['third'] })).toMatchObject({
       ...all,
       read: ['demo:carl'],
-      warnings: [`'other' was not in the write list of ${BOX}/ab`],
+      warnings: [`no share at or below ${BOX}/ab gave 'third' that access`],
     });
     await expect(download('ab')).rejects.toMatchObject({ code: 'forbidden' });
     expect(await share('ab', { revokes: true, isPublic: true })).toMatchObject({
@@ -175,9 +107,9 @@ describe('share', () => {
     await share('a', { write: ['team'] });
     await download('a');
     const shared = [{ path: `${BOX}/a`, read: [], write: ['AUTH_demo:team'], publicUrl: null }];
-    expect(await list()).toEqual({ shared, sharedWithMe: [], groups: [team] });
+    expect(await list()).toMatchObject({ shared, sharedWithMe: [], groups: [team] });
     for (const user of ['other:bob', 'demo:carl']) {
-      expect(await list(user)).toEqual({
+      expect(await list(user)).toMatchObject({
         shared: [],
         sharedWithMe: [{ path: `${BOX}/a`, access: 'write' }],
         groups: [],
@@ -187,14 +119,7 @@ describe('share', () => {
     await group('team', ['other:bob'], true);
     await expect(download('a')).rejects.toMatchObject({ code: 'forbidden' });
     await group('team', [], true);
-    expect(await share('a', { revokes: true, write: ['team'] })).toMatchObject({ write: [], warnings: [] });
-    expect(await list()).toEqual({ shared: [], sharedWithMe: [], groups: [] });
-  });
-
-  it("warns that a member's name alone means an account", async () => {
-    const { share } = await startSharing();
-    const { warnings } = await share('a', { read: ['carl', 'other', 'demo:carl'] });
-    expect(warnings).toEqual([expect.stringMatching(/^'carl' is an account.* demo:carl$/)]);
+    expect(await list()).toMatchObject({ shared: [], sharedWithMe: [], groups: [] });
   });
 
   it('rejects a container, and a name that would grant more than its option', async () => {

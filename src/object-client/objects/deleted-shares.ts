@@ -1,57 +1,45 @@
-/** The shares that outlive a deletion would open the next objects with those names. */
+/**
+ * Asks the gateway to end the shares of deleted paths. From feature level 8 on, the deletion itself has ended them,
+ * except those of paths that had no object.
+ */
 import { ArchipelagoError } from '../../base/portable.ts';
 import type { Container } from '../container.ts';
-import { warningFor } from '../failures.ts';
-import { endShares, listNames, listOpenPaths } from '../readers.ts';
+import { ignoreCodes } from '../failures.ts';
+import { endShares, listOpenPaths } from '../readers.ts';
 
-interface ShareOptions {
-  readonly endsShares?: boolean;
-  readonly versionId?: string | undefined;
-  onWarning?(message: string): void;
-}
+/** Only an account admin with an unrestricted key may send the request. */
+const endIfAllowed = async (container: Container, path: string): Promise<number> =>
+  (await endShares(container, path).catch(ignoreCodes('forbidden', 'not-found', 'read-only'))) ?? 0;
 
-/** Ends such shares after `remove`, or warns of them. `path` is the name of a file, or a folder's prefix. */
+/** `path` is the name of a file, or a folder's prefix. */
 export async function withSharesOf(
   container: Container,
   path: string,
-  { endsShares, versionId, onWarning }: ShareOptions,
+  { versionId }: { readonly versionId?: string | undefined },
   remove: () => Promise<number>,
 ): Promise<number> {
-  if (endsShares) return removeWithShares(container, path, remove);
-  const count = await remove();
-  if (onWarning === undefined || versionId !== undefined) return count;
-  const warning = await describeRemaining(container, path).catch(warningFor('the shares of the deleted path'));
-  if (warning !== null) onWarning(warning);
-  return count;
-}
-
-async function removeWithShares(container: Container, path: string, remove: () => Promise<number>): Promise<number> {
+  if (versionId !== undefined) return remove();
   const count = await remove().catch(async (error) => {
     // An earlier deletion may have left only the shares.
-    if (error instanceof ArchipelagoError && error.code === 'not-found' && (await endShares(container, path)) > 0)
+    if (error instanceof ArchipelagoError && error.code === 'not-found' && (await endIfAllowed(container, path)) > 0)
       return null;
     throw error;
   });
-  if (count !== null) await endShares(container, path);
+  if (count !== null) await endIfAllowed(container, path);
   return count ?? 0;
 }
 
-async function describeRemaining(container: Container, path: string): Promise<string | null> {
-  const paths = container.name === 'snapshots' ? [] : await listOpenPaths(container, path);
-  return describeOpenPaths(container, paths, 'repeat the command with --end-shares to end that');
-}
-
-/** Returns a warning if a shared path below `prefix` had `deleted` objects, and has no `remaining` one. */
-export async function describeEmptiedShares(
+/** Ends each share below `prefix` whose path had `deleted` objects, and has no `remaining` one. */
+export async function endEmptiedShares(
   container: Container,
   prefix: string,
   names: { readonly deleted: Iterable<string>; readonly remaining: Iterable<string> },
-): Promise<string | null> {
-  const paths = await listOpenPaths(container, prefix);
-  if (paths.length === 0) return null;
+): Promise<void> {
+  const paths = (await listOpenPaths(container, prefix).catch(ignoreCodes('forbidden'))) ?? [];
+  if (paths.length === 0) return;
   const [deleted, remaining] = [stemsOf(names.deleted), stemsOf(names.remaining)];
-  const emptied = paths.filter(({ name }) => deleted.has(stemOf(name)) && !remaining.has(stemOf(name)));
-  return describeOpenPaths(container, emptied, '`archipelago objects rm --recursive --end-shares PATH` ends that');
+  for (const { name } of paths)
+    if (deleted.has(stemOf(name)) && !remaining.has(stemOf(name))) await endIfAllowed(container, name);
 }
 
 const stemOf = (name: string) => name.replace(/\/$/, '');
@@ -63,10 +51,4 @@ function stemsOf(names: Iterable<string>): Set<string> {
     for (let stem = stemOf(name); stem !== '' && !stems.has(stem); stem = stem.replace(/\/?[^/]*$/, ''))
       stems.add(stem);
   return stems;
-}
-
-function describeOpenPaths(container: Container, paths: readonly { readonly name: string }[], remedy: string) {
-  if (paths.length === 0) return null;
-  const names = listNames(container, paths);
-  return `these paths stay shared, so their readers get any new object there: ${names}; ${remedy}`;
 }

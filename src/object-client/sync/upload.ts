@@ -5,7 +5,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, RemoteObject } from '../container.ts';
 import { ignoreUnlessFatal, warningFor } from '../failures.ts';
 import type { ObjectLocation } from '../location.ts';
-import { describeEmptiedShares } from '../objects/deleted-shares.ts';
+import { endEmptiedShares } from '../objects/deleted-shares.ts';
 import { deletionHeaders, newDeletionId } from '../objects/deletions.ts';
 import { describeLeftovers, findGains } from '../readers.ts';
 import { withoutSegments } from '../segments.ts';
@@ -111,7 +111,7 @@ class FolderUpload {
     const { mayDelete } = run;
     if (mayDelete) await this.delete(deletions);
     await this.markFolders(withheld);
-    if (mayDelete) await this.warnOfEmptiedShares(deletions);
+    if (mayDelete) await this.endEmptiedShares(deletions);
     if (withheld !== null) run.fail(withheld.error);
     if (!mayDelete) run.checkTransfers();
   }
@@ -228,15 +228,11 @@ class FolderUpload {
     });
   }
 
-  /** The share of a folder outlives its objects, and would open the next ones. */
-  private async warnOfEmptiedShares(deletions: readonly RemoteObject[]): Promise<void> {
+  private async endEmptiedShares(deletions: readonly RemoteObject[]): Promise<void> {
     const deleted = deletions.flatMap(({ name }) => (this.objects.has(name) ? [] : name));
-    if (deleted.length === 0) return;
+    if (deleted.length === 0 || this.run.options.isDryRun) return;
     const remaining = [...this.objects.keys(), ...this.entries.keys()];
-    const warning = await describeEmptiedShares(this.container, this.prefix, { deleted, remaining }).catch(
-      warningFor('the shares of the deleted paths'),
-    );
-    if (warning !== null) this.run.options.onWarning(warning);
+    await endEmptiedShares(this.container, this.prefix, { deleted, remaining });
   }
 
   private recordDeletion(name: string): void {

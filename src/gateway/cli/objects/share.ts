@@ -1,15 +1,19 @@
 /** `archipelago share`. Its implementation is imported lazily. */
 import { type Command, Option } from 'commander';
-import { ArchipelagoError } from '../../../base/index.ts';
-import type { Group } from '../../../object-client/groups.ts';
-import type { Share } from '../../../object-client/share-requests.ts';
+import {
+  ArchipelagoError,
+  describeAccess,
+  describeCause,
+  describeLimits,
+  describeReader,
+} from '../../../base/index.ts';
 import type { ShareChange, ShareResult } from '../../../object-client/shares.ts';
-import { sheet, table, warn } from '../../../terminal/output.ts';
-import { formatTime } from '../../../terminal/times.ts';
+import { sheet, warn } from '../../../terminal/output.ts';
 import { addGroup, addLeaf, type CliSession } from '../leaf.ts';
 import { parseDuration } from '../options/durations.ts';
 import { repeatable } from '../options/repeated-options.ts';
 import { CREDENTIALS, connected } from './session.ts';
+import { addListCommand, expiryText, groupTable, listText } from './share-list.ts';
 
 interface SetOptions {
   read?: string[];
@@ -17,7 +21,6 @@ interface SetOptions {
   public?: true;
   expires?: string;
   revoke?: true;
-  recursive?: true;
 }
 
 export function addShareCommands(program: Command, session: CliSession): void {
@@ -45,21 +48,22 @@ function addSetCommand(share: Command, session: CliSession): void {
       'The word `set` is optional. The path has the form object:/ACCOUNT/BUCKET/NAME. <who> is an account, ' +
       'ACCOUNT:USER, a group of your account, * for every user, or an e-mail address if the operator allows that. ' +
       'Grants add to the earlier ones of the same ' +
-      `path, and replace those of the folders above it. ${CREDENTIALS}`,
+      'path, and replace those of the folders above it. ' +
+      'A revocation fails if a group, a folder above, an ACL or a policy still gives that access. ' +
+      `--read .none hides a path from the folders above, and --revoke --read .none ends that. ${CREDENTIALS}`,
     options: [
       repeatable('--read <who>', 'allow downloads and listings'),
       repeatable('--write <who>', 'also allow uploads and deletions'),
       new Option('--public', 'create a URL at which the object or folder can be read without credentials'),
       new Option('--expires <duration>', "end the public URL after this time, such as 7d; 'never' removes an expiry"),
-      new Option('--revoke', 'remove what the other options name; by itself, remove all grants and the public URL'),
-      new Option('-r, --recursive', 'with --revoke: also in the shares and public URLs inside the folder'),
+      new Option('--revoke', 'remove what the other options name, also inside a folder; by itself, remove all access'),
     ],
     local: true,
     examples: [
       'share set object:/demo/photos/2026 --read other --write demo:carl',
       'share set object:/demo/images/debian.raw --public',
       'share set object:/demo/photos/2026 --public --expires 7d',
-      'share set object:/demo/photos/2026 --revoke --read other -r',
+      'share set object:/demo/photos/2026 --revoke --read other',
     ],
     async run({ args, options, clock, asJson }) {
       const [{ parseLocation }, { resolveAddresses }, { changeShare }] = await Promise.all([
@@ -69,12 +73,7 @@ function addSetCommand(share: Command, session: CliSession): void {
       ]);
       const location = parseLocation(args[0]!);
       const { read = [], write = [] } = options;
-      const [isPublic, revokes, isRecursive] = [!!options.public, !!options.revoke, !!options.recursive];
-      if (isRecursive && !revokes)
-        throw new ArchipelagoError('invalid-argument', '--recursive applies only to --revoke', {
-          hint: 'the share of a folder covers all paths in it that have no share of their own',
-        });
-      const change = { read, write, isPublic, revokes, isRecursive };
+      const change = { read, write, isPublic: !!options.public, revokes: !!options.revoke };
       const expiresAfter = options.expires === undefined ? undefined : parseExpiry(options.expires, change);
       const result = await connected(clock, async (client) => {
         const grantees = { read: await resolveAddresses(client, read), write: await resolveAddresses(client, write) };
@@ -99,27 +98,6 @@ function parseExpiry(text: string, { isPublic, revokes }: ShareChange): number |
   });
 }
 
-function addListCommand(share: Command, session: CliSession): void {
-  addLeaf(share, session, {
-    usage: 'ls',
-    summary: 'List your shares and groups, and what is shared with you',
-    details: `Swift ACLs are not listed. ${CREDENTIALS}`,
-    local: true,
-    examples: ['share ls'],
-    async run({ clock }) {
-      const { listShares } = await import('../../../object-client/shares.ts');
-      const listed = await connected(clock, listShares);
-      const received = listed.sharedWithMe.map(({ path, access }) => [path, access]);
-      const tables = [
-        listed.shared.length > 0 && shareTable(listed.shared, clock.wallMs()),
-        received.length > 0 && table(['SHARED WITH YOU', 'ACCESS'], received),
-        listed.groups.length > 0 && groupTable(listed.groups),
-      ];
-      return { json: listed, text: tables.filter(Boolean).join('\n\n') || 'Nothing is shared by you or with you.' };
-    },
-  });
-}
-
 function addGroupCommand(share: Command, session: CliSession): void {
   addLeaf<{ revoke?: true }>(share, session, {
     usage: 'group <name> [members...]',
@@ -128,53 +106,27 @@ function addGroupCommand(share: Command, session: CliSession): void {
     options: [new Option('--revoke', 'remove the given entries; without any, remove the group')],
     local: true,
     examples: ['share group team demo:carl other:bob', 'share group team other:bob --revoke'],
-    async run({ args, rest, options, clock, asJson }) {
-      const [{ changeGroup, checkGrantees }, { resolveAddresses }, { memberNameWarnings }] = await Promise.all([
+    async run({ args, rest, options, clock }) {
+      const [{ changeGroup }, { resolveAddresses }] = await Promise.all([
         import('../../../object-client/groups.ts'),
         import('../../../object-client/people.ts'),
-        import('../../../object-client/shares.ts'),
       ]);
-      const group = await connected(clock, async (client) => {
-        const members = await resolveAddresses(client, rest);
-        const changed = await changeGroup(client, args[0]!, members, options.revoke === true);
-        if (!asJson && !options.revoke) warn(await memberNameWarnings(client, client.account, checkGrantees(members)));
-        return changed;
-      });
+      const group = await connected(clock, async (client) =>
+        changeGroup(client, args[0]!, await resolveAddresses(client, rest), options.revoke === true),
+      );
       return { json: group, text: group.members.length > 0 ? groupTable([group]) : `Removed group '${group.name}'.` };
     },
   });
 }
 
-const listText = (names: readonly string[]) => names.join(', ') || '-';
-
-function cellsOf({ path, read, write, publicUrl }: Share): string[] {
-  return [path, listText(read), listText(write), publicUrl ?? '-'];
-}
-
-function expiryText({ publicUrl, publicExpiresAt: time }: Share, wallMs: number): string {
-  if (time === undefined) return publicUrl === null ? '-' : 'never';
-  return Date.parse(time) <= wallMs ? `${formatTime(time)} (expired)` : formatTime(time);
-}
-
-function shareTable(shares: readonly Share[], wallMs: number): string {
-  const header = ['SHARED BY YOU', 'READ', 'WRITE', 'PUBLIC URL'];
-  if (!shares.some(({ publicExpiresAt }) => publicExpiresAt)) return table(header, shares.map(cellsOf));
-  return table(
-    [...header, 'URL EXPIRES'],
-    shares.map((share) => [...cellsOf(share), expiryText(share, wallMs)]),
-  );
-}
-
-function groupTable(groups: readonly Group[]): string {
-  return table(
-    ['GROUP', 'MEMBERS'],
-    groups.map(({ name, members }) => [name, listText(members)]),
-  );
-}
-
-function shareSheet({ parent, ...own }: ShareResult, wallMs: number): string {
+function shareSheet({ parent, readers, ...own }: ShareResult, wallMs: number): string {
   const isInherited = parent !== null && own.read.length + own.write.length === 0;
   const { read, write } = isInherited ? parent : own;
+  const others = (readers ?? [])
+    .filter(({ cause }) => cause !== 'share' && cause !== 'link')
+    .map(
+      (each) => `${describeReader(each)} can ${describeAccess(each)}${describeLimits(each)}: ${describeCause(each)}`,
+    );
   return sheet([
     ['path', own.path],
     ['read', listText(read)],
@@ -183,5 +135,6 @@ function shareSheet({ parent, ...own }: ShareResult, wallMs: number): string {
     ['public URL', own.publicUrl ?? '-'],
     ...(own.isFolderLink ? [['URL covers', 'the folder, except paths with a share of their own'] as const] : []),
     ...(own.publicExpiresAt ? [['URL expires', expiryText(own, wallMs)] as const] : []),
+    ...others.map((text) => ['other access', text] as const),
   ]);
 }

@@ -11,11 +11,14 @@ import {
   type Revisions,
   removeObjects,
 } from '../../../object-client/objects/change.ts';
-import type { Session } from '../../../object-client/protocol.ts';
+import { listPages, type Session } from '../../../object-client/protocol.ts';
 import { endShares, findGains, type Gain, NewReadersError } from '../../../object-client/readers.ts';
+import type { ShareRow } from '../../../object-client/share-requests.ts';
 import { type Entry, keyOf, locationOf, type Place, parentOf } from './places.ts';
 
 const PARALLEL_REQUESTS = 6;
+/** A folder gets a marker unless one of its first names is a file with content that stays. */
+const CHECKED_NAMES = '1000';
 
 export interface Step {
   readonly entry: Entry;
@@ -67,21 +70,32 @@ export async function endLeftovers(session: Session, folder: Place, gains: reado
     await endShares(containerOf(session, folder), path);
 }
 
-export async function deleteItem(session: Session, item: Entry, options: RemoveOptions): Promise<void> {
-  const isRecursive = item.isFolder;
-  await removeObjects(session, locationOf(item), { ...options, isRecursive }).catch(ignoreCodes('not-found'));
+/** Returns false if the item was no longer there. */
+export async function deleteItem(session: Session, item: Entry, options: RemoveOptions): Promise<boolean> {
+  const removed = removeObjects(session, locationOf(item), { ...options, isRecursive: item.isFolder });
+  return Boolean(await removed.catch(ignoreCodes('not-found')));
 }
 
-/** A folder without a marker would vanish with its last file. The items have been deleted or moved. */
+/**
+ * Must precede the deletion or the move of the items. A folder without a marker would vanish with its last file, and
+ * its share would end.
+ */
 export async function keepParents(session: Session, items: readonly Entry[]): Promise<void> {
+  const leaving = new Set(items.map(keyOf));
+  const isLeaving = (place: Place): boolean =>
+    place.name !== '' && (leaving.has(keyOf(place)) || isLeaving(parentOf(place)));
+  const keep = async (folder: Place): Promise<void> => {
+    if (folder.name === '') return;
+    const [resource, query] = [[folder.account, folder.bucket], { prefix: folder.name, limit: CHECKED_NAMES }];
+    const rows: ShareRow[] = (await listPages<ShareRow>(session, folder.bucket, resource, query).next()).value.rows;
+    const stays = ({ name, bytes }: ShareRow) => bytes !== 0 && !isLeaving({ ...folder, name });
+    if (rows.length === 0 || rows.some(stays)) return;
+    await containerOf(session, folder).putFolderMarker(folder.name.slice(0, -1));
+    await keep(parentOf(folder));
+  };
   const parents = new Map(items.map(parentOf).map((parent) => [keyOf(parent), parent]));
-  await forEachBounded(parents.values(), PARALLEL_REQUESTS, async (parent) => {
-    const [container, name] = [containerOf(session, parent), parent.name.slice(0, -1)];
-    const keep = async () => {
-      if (name === '' || (await container.hasObjects(parent.name))) return;
-      if ((await container.probe(name)) === 'missing') await container.putFolderMarker(name);
-    };
-    // A recipient may not write to the folder, and a quota may be full.
-    await keep().catch(ignoreUnlessFatal);
+  // A recipient may not write to the folder, and a quota may be full.
+  await forEachBounded(parents.values(), PARALLEL_REQUESTS, async (each) => {
+    await keep(each).catch(ignoreUnlessFatal);
   });
 }

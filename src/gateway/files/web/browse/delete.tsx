@@ -10,7 +10,7 @@ import { client, isAdmin, isRestrictedKey } from '../api.ts';
 import { deleteItem, keepParents } from '../changes.ts';
 import { ignoreRefusal } from '../errors.ts';
 import { type Entry, locationOf, type Place } from '../places.ts';
-import { audienceOf, readShares } from '../sharing/audience.ts';
+import { readShares, sharesAbove } from '../sharing/audience.ts';
 import { reportEndedLinks } from '../sharing/folder-links.ts';
 import { labelText } from '../sharing/labels.ts';
 import { undoDeletions } from '../trash/actions.tsx';
@@ -22,8 +22,6 @@ const PARALLEL_REQUESTS = 6;
 interface Deletion {
   readonly entries: readonly Entry[];
   readonly canUndo: boolean;
-  /** The shares end with the items, and a restore returns them. */
-  readonly endsShares: boolean;
   /** An item has a share or a link of its own, or contains one. */
   readonly isShared: boolean;
 }
@@ -37,10 +35,10 @@ export async function deleteEntries(entries: readonly Entry[]): Promise<void> {
     Promise.all(buckets.map(readAccess)),
   ]);
   const canUndo = trashes.every(Boolean);
-  const endsShares = !accesses.includes(null);
-  const deletion = { entries, canUndo, endsShares, isShared: accesses.some((access) => access?.isShared) };
-  const mayLoseAccess = accesses.some((access) => access === null || access.isShared || access.isLinked);
-  if (canUndo && (endsShares || !mayLoseAccess)) return remove(deletion);
+  const managesShares = !accesses.includes(null);
+  const deletion = { entries, canUndo, isShared: accesses.some((access) => access?.isShared) };
+  // Only the restore of a user who manages the shares returns them.
+  if (canUndo && managesShares) return remove(deletion);
   const isPermanent = trashes.includes(false);
   const isReceived = !isAdmin(account);
   const owner = labelText(account);
@@ -49,9 +47,9 @@ export async function deleteEntries(entries: readonly Entry[]): Promise<void> {
     isReceived && `This deletes the files of ${owner}, and not only your access to them.`,
     isPermanent && 'The bucket has no trash, so this cannot be undone.',
     !isPermanent && !canUndo && 'You cannot undo this. The owner can restore files only if the bucket has a trash.',
-    endsShares && deletion.isShared && 'The shares and links end too.',
-    endsShares && accesses.some((access) => access?.isLinked) && 'The link of a folder ends with its last file.',
-    !endsShares && !isReceived && mayLoseAccess && 'Any links and file shares end for good. A folder stays shared.',
+    deletion.isShared && 'The shares and links end too.',
+    accesses.some((access) => access?.isLinked) && 'The link of a folder ends with its last file.',
+    !managesShares && !isReceived && 'Any shares and links end too, and Undo does not return them.',
   ];
   confirmAction({
     title: `Delete ${describeItems(entries)}${isPermanent ? ' permanently' : isReceived ? ' for everyone' : ''}?`,
@@ -81,36 +79,43 @@ async function readAccess(entries: readonly Entry[]) {
   return {
     isShared: open.some(({ name }) => entries.some((entry) => covers(entry, name))),
     // The link of a folder above ends with its last file.
-    isLinked: entries.some(({ name }) => audienceOf(shares, name).hasLink),
+    isLinked: entries.some(({ name }) =>
+      sharesAbove(shares, name).some((row) => row.x_object_public_kind === 'folder'),
+    ),
   };
 }
 
-async function remove({ entries, canUndo, endsShares, isShared }: Deletion): Promise<void> {
-  const items = describeItems(entries);
+async function remove({ entries, canUndo, isShared }: Deletion): Promise<void> {
   const deleted: DeletedItem[] = [];
-  const hasEndedShares = endsShares && isShared;
+  const missing = new Set<Entry>();
   const undo = () =>
-    canUndo && deleted.length > 0 ? { text: 'Undo', onClick: () => undoDeletions(deleted, hasEndedShares) } : undefined;
+    canUndo && deleted.length > 0 ? { text: 'Undo', onClick: () => undoDeletions(deleted, isShared) } : undefined;
   try {
     const endedLinks = await reportEndedLinks(client(), entries, () =>
-      runTask(`Deleting ${items}`, async (session, onProgress) => {
+      runTask(`Deleting ${describeItems(entries)}`, async (session, onProgress) => {
         const failures = new Failures();
         let done = 0;
+        await keepParents(session, entries);
         await forEachBounded(entries, PARALLEL_REQUESTS, async (entry) => {
           const deletionId = newDeletionId();
           const { bucket, name, isFolder } = entry;
           const onSelect = () =>
             deleted.push({ bucket, id: deletionId, kind: isFolder ? 'folder' : 'file', path: name });
-          const options = { deletionId, endsShares, onSelect, ...(entries.length === 1 && { onProgress }) };
-          await deleteItem(session, entry, options).catch((error) => failures.add(error));
+          const options = { deletionId, onSelect, ...(entries.length === 1 && { onProgress }) };
+          if ((await deleteItem(session, entry, options).catch((error) => failures.add(error))) === false)
+            missing.add(entry);
           onProgress(++done, entries.length);
         });
         failures.check();
-        await keepParents(session, entries);
       }),
     );
-    const ended = hasEndedShares ? ` ${entries.length === 1 ? 'Its' : 'Their'} shares and links have ended.` : '';
-    toast(`Deleted ${items}.${ended}${endedLinks}`, 'good', undo());
+    const removed = entries.filter((entry) => !missing.has(entry));
+    const ended = isShared ? ` ${removed.length === 1 ? 'Its' : 'Their'} shares and links have ended.` : '';
+    const sentences = [
+      removed.length > 0 && `Deleted ${describeItems(removed)}.${ended}${endedLinks}`,
+      missing.size > 0 && `No longer there: ${describeItems([...missing])}, after a move or a deletion elsewhere.`,
+    ];
+    toast(sentences.filter(Boolean).join(' '), missing.size > 0 ? 'warning' : 'good', undo());
   } catch (error) {
     toast(describeError(error), 'danger', undo());
   }

@@ -4,8 +4,8 @@
  */
 import { ArchipelagoError } from '../../../../base/portable.ts';
 import { Container } from '../../../../object-client/container.ts';
-import { type Revocation, revokeInside } from '../../../../object-client/inner-shares.ts';
-import { listPages, type Session } from '../../../../object-client/protocol.ts';
+import { ACCOUNT_PREFIX, listPages, type Session } from '../../../../object-client/protocol.ts';
+import { type Revocation, revokeAccess } from '../../../../object-client/revocations.ts';
 import {
   NO_USER,
   type Share,
@@ -88,6 +88,12 @@ const outdated = (cause: string) =>
     hint: 'check the access that is shown now',
   });
 
+const OPENING = { 'x-allow-exposure': 'true' };
+
+/** A revocation of a bare name would also reach a member or a group of that name. */
+const unambiguous = (entry: string) =>
+  /^\w[^:]*$/.test(entry) && !entry.startsWith(ACCOUNT_PREFIX) ? ACCOUNT_PREFIX + entry : entry;
+
 export class ShareEditor {
   private readonly session: Session;
   private readonly item: Item;
@@ -114,26 +120,19 @@ export class ShareEditor {
     });
   }
 
-  setRight(entry: string, right: Right): Promise<void> {
-    return this.edit((rights) => {
+  async setRight(entry: string, right: Right): Promise<void> {
+    await this.edit((rights) => {
       if (!this.deleteEntry(rights, entry)) throw outdated('that person or group was removed');
       rights.set(entry, right);
     });
+    // A group may still let the person edit.
+    if (right === 'read') await this.revoke({ write: [unambiguous(entry)] });
   }
 
   /** The item stays hidden from the folders above, even without its last person. Only `inherit` ends that. */
-  remove(entry: string): Promise<void> {
-    return this.edit(async (rights, access) => {
-      const isOpenAbove = accessFromAbove(access).length > 0;
-      if (rights.size === 0 && isOpenAbove) throw outdated('it has taken the access of its folder');
-      if (!this.deleteEntry(rights, entry)) await this.requireItem();
-      if (rights.size === 0 && isOpenAbove) rights.set(NO_USER, 'read');
-    });
-  }
-
-  async revokeInside(revocation: Revocation): Promise<void> {
-    await this.requireItem();
-    return revokeInside(this.session, pathOf(this.item, this.item.name.slice(0, -1)), revocation);
+  async remove(entry: string): Promise<void> {
+    const unmatched = await this.revoke({ read: [unambiguous(entry)] });
+    if (unmatched.length > 0) await this.requireItem();
   }
 
   async hide(): Promise<void> {
@@ -148,7 +147,7 @@ export class ShareEditor {
       if (!accessFromAbove(access).every((each) => confirmed.includes(each)))
         throw outdated('the sharing of the folder above has changed');
       rights.clear();
-    });
+    }, OPENING);
   }
 
   /** Creates a link, or changes the expiry of `link`. A null lifetime never ends. */
@@ -168,10 +167,11 @@ export class ShareEditor {
   /** Also ends the public ACL of an object. */
   async unpublish(name: string): Promise<void> {
     if ((await readAccess(this.session, this.item)).links.length === 0) await this.requireItem();
-    return updateShare(this.session, async () => ({
-      path: pathOf(this.item, name),
-      headers: { 'x-object-public': 'false' },
-    }));
+    await this.revoke({ links: true }, name);
+  }
+
+  private revoke(named: Partial<Revocation>, name = this.item.name): Promise<string[]> {
+    return revokeAccess(this.session, pathOf(this.item, name), { read: [], write: [], links: false, ...named });
   }
 
   /** A move takes the shares along, so a revocation at the old name would only seem to work. */
@@ -195,13 +195,13 @@ export class ShareEditor {
     return spellings.length > 0;
   }
 
-  private edit(change: (rights: Map<string, Right>, access: Access) => unknown): Promise<void> {
+  private edit(change: (rights: Map<string, Right>, access: Access) => unknown, more = {}): Promise<void> {
     return updateShare(this.session, async () => {
       const access = await readAccess(this.session, this.item);
       const rights = rightsOf(access.own);
       await change(rights, access);
       const having = (right: Right) => [...rights.keys()].filter((entry) => rights.get(entry) === right);
-      const headers = sharingHeader(having('read'), having('write'));
+      const headers = { ...sharingHeader(having('read'), having('write')), ...more };
       return { path: pathOf(this.item, access.own.name), headers, expected: access.own };
     });
   }
