@@ -36,7 +36,7 @@ async function start(objects: Record<string, string>, user?: string) {
 
 it.each([
   ['demo:anna', 1],
-  ['other:bob', 21],
+  ['other:bob', 22],
 ])('rm by %s deletes a folder with %i single requests, and names what is denied', async (user, singles) => {
   const folder = Array.from({ length: 20 }, (_, each) => [`d/${each} %41+é\n`, '1']);
   const { rm, names, requests, request, index } = await start({ ...Object.fromEntries(folder), 'd/kept': '1' }, user);
@@ -46,8 +46,8 @@ it.each([
   await index.changeConfiguration({ account: 'demo', container: 'box', ...policy });
   const progress: number[][] = [];
   const removal = rm('box/d', { ...RECURSIVE, onProgress: (...state) => progress.push(state) });
-  await expect(removal).rejects.toMatchObject({ code: 'forbidden', hint: expect.stringContaining('20 of 21') });
-  expect([await names(), progress.at(-1)]).toEqual([['d/kept'], [21, 21]]);
+  await expect(removal).rejects.toMatchObject({ code: 'forbidden', hint: expect.stringContaining('21 of 22') });
+  expect([await names(), progress.at(-1)]).toEqual([['d/kept'], [22, 22]]);
   expect(requests.filter((line) => line.startsWith('DELETE'))).toHaveLength(singles);
 });
 

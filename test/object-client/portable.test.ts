@@ -7,7 +7,16 @@ import { parseLocation } from '../../src/object-client/location.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { startGateway } from './support.ts';
 
-const MODULES = ['objects/change', 'objects/list', 'objects/trash', 'groups', 'keys', 'responses', 'shares'];
+const MODULES = [
+  'objects/change',
+  'objects/list',
+  'objects/trash',
+  'groups',
+  'responses',
+  'shares',
+  'share-listing',
+  'keys',
+];
 const at = (path: string) => parseLocation(`object:/demo/box/${path}`);
 
 it('shares, moves, deletes and restores a folder', async () => {

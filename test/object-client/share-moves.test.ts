@@ -56,9 +56,9 @@ it('a revocation, a new share and another move hold during a move', async () => 
   const shares = { 'box/a': 'read=other,third', 'box/a/2': 'read=*', 'box/vault': 'read=.none' };
   const { mv, interrupt, access, share } = await startMovers({ files, shares });
   await interrupt('box/a', 'box/b', 4);
+  await share('box/a/2', '');
   await share('box/a', 'read=other');
   await share('box/a/1', 'read=.none');
-  await share('box/a/2', '');
   await mv('box/vault/key', 'box/b/');
   await mv('box/a', 'box/b');
   expect(await access()).toEqual(['bob box/a/3/x']);
@@ -145,7 +145,7 @@ it('a recipient carries nothing, exposes nothing, and learns nothing about other
   const shares = { ...NOTES.shares, 'box/notes': 'read=other;write=third', 'box/notes/private/': 'write=third' };
   const { mv, sessionOf, access, swift, readers } = await startMovers({ ...NOTES, shares });
   const [before, login] = [await access(), sessionOf('third:eve')];
-  await expect(mv(...RENAME, { login })).rejects.toThrow('2 hidden objects');
+  await expect(mv(...RENAME, { login })).rejects.toThrow('3 hidden objects');
   await expect(mv('box/notes/private/pay', 'box/notes/', { login })).rejects.toThrow('hidden object');
   await mv('box/notes/private/old', 'box/notes/private/older', { login });
   expect(await access()).toEqual(before);

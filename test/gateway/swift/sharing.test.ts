@@ -136,7 +136,7 @@ describe('a share', () => {
     });
   });
 
-  it('ends with its object, unless it is for a folder or restricts a share above it', async () => {
+  it('ends with its object, and still hides that name from a share above it', async () => {
     const world = await newSharers(NAMES);
     await world.share('z', 'read=other:bob');
     await world.share('new', 'read=other:bob');
@@ -148,7 +148,7 @@ describe('a share', () => {
       await world.must(`PUT ${BOX}/${name}`);
     }
     const users = [await admitted(world, 'z'), await admitted(world, 'new'), await admitted(world, 'a/x')];
-    expect(users).toEqual(['', 'bob', 'eve']);
+    expect(users).toEqual(['', '', '']);
   });
 
   it('ends with its container, but not with a refused deletion', async () => {

@@ -95,6 +95,7 @@ describe('a deleted file', () => {
   it('is not restored over an upload that follows the scan, nor under a name that would expose it', async () => {
     const { put, owner, restore, read, afterScan } = await newTrash();
     await put('team/a', 'secret', { 'x-object-sharing': 'read=.none' });
+    await put('team/plan', 'keeps the share');
     await owner('POST', '/box/team?update', { 'x-object-sharing': 'read=other' });
     await owner('DELETE', '/box/team/a', { 'x-deletion-id': 'one' });
     expect(await restore('&name=team/a&deletion=one&to=team/b')).toMatchObject({ restored: 0 });

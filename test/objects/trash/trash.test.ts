@@ -208,7 +208,8 @@ describe('a restore', () => {
     'does not open a hidden object to %o',
     async (opening) => {
       const { put, remove, restore, owner, other, moment, afterScan } = await newTrash();
-      const hide = (grants: string) => owner('POST', '/box/notes/private?update', { 'x-object-sharing': grants });
+      const hide = (grants: string) =>
+        owner('POST', '/box/notes/private?update', { 'x-object-sharing': grants, 'x-allow-exposure': 'true' });
       await put('notes/private/a', 'secret');
       await put('notes/plan', 'keeps the link');
       await owner('POST', '/box/notes?update', opening);
