@@ -28,7 +28,7 @@ requireTools(['aws', 'swift', 'rclone'])('a confined key', () => {
     writeFileSync(join(tree, 'first'), randomBytes(11 << 20));
 
     await cli(writer, 'sync', 'tree', 'object:/demo/app/sync');
-    await cli(admin, 'share', 'object:/demo/app/shared/', '--read', 'other');
+    await cli(admin, 'share', 'object:/demo/app/shared/', '--read', '*');
     renameSync(join(tree, 'first'), join(tree, 'large'));
     await cli(writer, 'sync', 'tree', 'object:/demo/app/sync', '--delete');
     await cli(writer, 'objects', 'mv', 'object:/demo/app/sync', 'object:/demo/app/moved', '--recursive');

@@ -46,7 +46,9 @@ daemonTest('a share holds at every node until it is revoked, and no later accoun
   expect(await (await link()).text()).toBe('published');
   await post('a', { 'x-object-sharing': 'read=other,third' });
 
+  await cluster.json('account', 'create', 'other', '--user', 'later');
   await post('ab', { 'x-object-sharing': 'read=other:admin,other:later' });
+  await cluster.json('account', 'rm', 'other:later');
   await cluster.json('account', 'create', 'other', '--user', 'later');
   expect((await anna.request('HEAD', `${BOX}/ab`)).headers.get('x-object-sharing')).toBe('read=other:admin');
   await cluster.json('account', 'rm', 'other:later');
