@@ -2,6 +2,7 @@
 import { appendFileSync, openAsBlob, statSync, utimesSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { systemClock } from '../../../src/daemon/clock.ts';
+import { FolderWatch } from '../../../src/gateway/files/web/folder-watch.ts';
 import { digestFile } from '../../../src/gateway/files/web/uploads/digests.ts';
 import { describeProblem } from '../../../src/gateway/files/web/uploads/problems.ts';
 import { type Decision, MAX_UPLOADS, UploadQueue } from '../../../src/gateway/files/web/uploads/queue.ts';
@@ -58,8 +59,10 @@ async function setUp(user = 'demo:dora') {
     ...gateway,
     network,
     queue,
-    upload: (files: Record<string, string | Buffer | File>) =>
-      settle(() => queue.add(BOX, Object.entries(files).map(sourceOf))),
+    upload(files: Record<string, string | Buffer | File>, name = '') {
+      const folder = { ...BOX, name };
+      return settle(() => queue.add(folder, Object.entries(files).map(sourceOf), new FolderWatch(folder)));
+    },
     retry: () => settle(() => queue.retry(queue.byState.failed)),
     decide: (decision: Decision) =>
       settle(() => {
@@ -251,5 +254,43 @@ describe('the upload queue', () => {
       const digests = await digestFile({ file, readsTwice: true }, () => {});
       expect(digests !== null, later).toBe(later === 'old');
     }
+  });
+});
+
+describe('an upload into a folder', () => {
+  const GONE = expect.stringContaining('The folder “old” is no longer there');
+
+  it('does not bring the folder back after a rename, and resumes in the new one', async () => {
+    const { store, request, upload, retry, network, names } = await setUp();
+    await store({ 'old/first': 'text' });
+    network.fault = async ({ method }, deliver) => {
+      if (method === 'POST') await request('MOVE', 'box/old/first', '', { destination: 'box/new/first' });
+      return deliver();
+    };
+    expect(await upload({ disk: large('disk') }, 'old/')).toEqual([GONE]);
+    expect(await retry()).toEqual([GONE]);
+    expect(await upload({ small: 'text', 'empty/': '' }, 'old/')).toEqual([GONE, GONE, GONE]);
+    expect(await names()).toEqual(['new/first']);
+    expect((await upload({ disk: large('disk') }, 'new/')).at(-1)).toBe('stored');
+    expect(network.blocks).toHaveLength(1);
+  });
+
+  it('accepts one that is empty, or only shared, and checks it once for many small files', async () => {
+    const { store, request, upload, network } = await setUp();
+    await store({ 'empty/': '' });
+    await request('POST', 'box/shared?update', '', { 'x-object-sharing': 'read=*' });
+    expect(await upload({ a: large('a') }, 'empty/')).toEqual(['stored']);
+    expect(await upload({ a: large('a') }, 'shared/')).toEqual(['stored']);
+    vi.useFakeTimers({ toFake: ['Date'] });
+    onTestFinished(() => void vi.useRealTimers());
+    let listings = 0;
+    network.fault = ({ method }, deliver) => {
+      if (method === 'GET') listings++;
+      return deliver();
+    };
+    const states = await upload(Object.fromEntries(Array.from({ length: 20 }, (_, index) => [index, 'x'])), 'empty/');
+    expect(new Set(states)).toEqual(new Set(['stored']));
+    // Each of the four parallel uploads may begin with a check.
+    expect(listings).toBeLessThanOrEqual(4);
   });
 });

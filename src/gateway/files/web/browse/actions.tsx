@@ -10,14 +10,26 @@ import { canShare, showShareDialog } from '../sharing/dialog.tsx';
 import { canRestoreMoment, showMomentDialog } from '../trash/moment.tsx';
 import { canListVersions, showVersionsDialog } from '../trash/versions.tsx';
 import { uploadNewVersion } from '../uploads/controls.tsx';
+import { refuseDuringUpload } from '../uploads/state.ts';
 import type { Access } from './access.ts';
 import { deleteEntries } from './delete.tsx';
 import { RenameDialog, TransferDialog } from './transfer-dialogs.tsx';
 
 function showTransfer(verb: 'Move' | 'Copy', entries: readonly Entry[], access: Access): void {
+  if (verb === 'Move') refuseDuringUpload(entries);
   const parent = parentOf(entries[0]!);
   const start = access.canWrite(parent) ? parent : { account: client().account, bucket: '', name: '' };
   showDialog(<TransferDialog verb={verb} entries={entries} start={start} />);
+}
+
+function showRename(entry: Entry): void {
+  refuseDuringUpload([entry]);
+  showDialog(<RenameDialog entry={entry} />);
+}
+
+function remove(entries: readonly Entry[]): Promise<void> {
+  refuseDuringUpload(entries);
+  return deleteEntries(entries);
 }
 
 const download = (entry: Entry) => (entry.isFolder ? downloadZip(entry) : downloadFile(entry));
@@ -39,14 +51,10 @@ export function actionsOf(entry: Entry, access: Access): (MenuItem | false)[] {
     entry.isFolder &&
       canRestoreMoment(entry) && { text: 'Return to an earlier time…', onClick: () => showMomentDialog(entry) },
     ...imageActions(entry),
-    canWrite &&
-      access.canWrite(parentOf(entry)) && {
-        text: 'Rename…',
-        onClick: () => showDialog(<RenameDialog entry={entry} />),
-      },
+    canWrite && access.canWrite(parentOf(entry)) && { text: 'Rename…', onClick: () => showRename(entry) },
     canWrite && { text: 'Move…', onClick: () => showTransfer('Move', [entry], access) },
     !isReadOnly() && { text: 'Copy…', onClick: () => showTransfer('Copy', [entry], access) },
-    canWrite && { text: 'Delete', danger: true, onClick: () => deleteEntries([entry]) },
+    canWrite && { text: 'Delete', danger: true, onClick: () => remove([entry]) },
   ];
 }
 
@@ -82,7 +90,7 @@ export function SelectionActions(props: {
         </Button>
       )}
       {canWrite && (
-        <Button small kind="danger" icon="remove" onClick={() => deleteEntries(entries)}>
+        <Button small kind="danger" icon="remove" onClick={() => remove(entries)}>
           Delete
         </Button>
       )}

@@ -3,6 +3,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import { toastError } from '../../../web/ui.ts';
 import { folderAt, markTarget } from '../drop-targets.ts';
 import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
+import { refuseDuringUpload } from '../uploads/state.ts';
 import type { Access } from './access.ts';
 import { planTransfer } from './transfer-dialogs.tsx';
 
@@ -16,6 +17,14 @@ export function startDrag({ dataTransfer }: DragEvent, entries: readonly Entry[]
   dataTransfer!.clearData();
   dataTransfer!.setData(DRAG_TYPE, '');
   dataTransfer!.effectAllowed = 'move';
+}
+
+async function moveDragged(open: Place, folder: Place): Promise<void> {
+  refuseDuringUpload(dragged);
+  const steps = dragged.map((entry) => ({ entry, name: baseName(entry) }));
+  // The user has not seen the readers of a subfolder, so the move asks if it has more.
+  const shownFolder = folder.name.length < open.name.length ? folder.name : open.name;
+  await planTransfer({ verb: 'Move', folder, steps, shownFolder });
 }
 
 export function useRowDrops(open: Place, access: Access): void {
@@ -32,11 +41,7 @@ export function useRowDrops(open: Place, access: Access): void {
       if (target === null) return;
       event.preventDefault();
       if (event.type !== 'drop') return;
-      const { folder } = target;
-      const steps = dragged.map((entry) => ({ entry, name: baseName(entry) }));
-      // The user has not seen the readers of a subfolder, so the move asks if it has more.
-      const shownFolder = folder.name.length < open.name.length ? folder.name : open.name;
-      planTransfer({ verb: 'Move', folder, steps, shownFolder }).catch(toastError);
+      moveDragged(open, target.folder).catch(toastError);
     };
     const end = () => {
       dragged = [];

@@ -1,11 +1,10 @@
 /** The page of an account, a bucket or a folder. */
 import { Container } from '../../../../object-client/container.ts';
-import { listSharedPaths } from '../../../../object-client/exposure.ts';
-import type { ShareRow } from '../../../../object-client/share-requests.ts';
 import { navigate, path } from '../../../web/router.ts';
 import { Badge, Button, Empty, Menu, Page, showDialog } from '../../../web/ui.ts';
 import { client, isAdmin } from '../api.ts';
 import { downloadZip } from '../downloads.ts';
+import { isFolderMissing } from '../folder-watch.ts';
 import { ancestorsOf, displayName, hrefOf, keyOf, type Place, placeAt, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
 import { canShare, showShareDialog } from '../sharing/dialog.tsx';
@@ -23,19 +22,10 @@ function titleOf(place: Place): string {
   return place.account === client().account ? 'Files' : `Files of ${labelText(place.account)}`;
 }
 
-/** A folder exists if it has a marker or content. One that is shared in advance has neither, and accepts files. */
 function useIsMissing({ folder, listing: { data } }: ListView): boolean {
   const isEmpty = folder.name !== '' && data?.search === '' && data.entries.length === 0;
-  const check = async (signal: AbortSignal) => {
-    if (!isEmpty) return false;
-    const container = new Container(client(signal), folder.account, folder.bucket);
-    const stem = folder.name.slice(0, -1);
-    if (stem === '' || (await container.hasObjects(folder.name)) || (await container.probe(stem)) === 'folder')
-      return false;
-    const shares = await listSharedPaths(container, stem);
-    const isShared = (row: ShareRow) => row.x_object_allowed_to ?? row.x_object_sharing?.replace('read=.none', '');
-    return !shares?.some((row) => [stem, folder.name].includes(row.name) && isShared(row));
-  };
+  const check = async (signal: AbortSignal) =>
+    isEmpty && isFolderMissing(new Container(client(signal), folder.account, folder.bucket), folder);
   return useResource(check, [keyOf(folder), isEmpty]).data === true;
 }
 

@@ -1,7 +1,8 @@
 /** The uploads of one user: their order, their states, and what the user can do to them. */
 import type { RemoteObject } from '../../../../object-client/container.ts';
 import { SMALL_FILE_BYTES } from '../../../../object-client/sync/upload-steps.ts';
-import { keyOf, type Place } from '../places.ts';
+import type { FolderWatch } from '../folder-watch.ts';
+import { type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { affectsAll } from './problems.ts';
 import { type Progress, Transfer, type UploadTools } from './transfer.ts';
 
@@ -25,6 +26,8 @@ export type Decision = 'replace' | 'keep-both' | 'skip';
 export interface Upload {
   readonly id: number;
   readonly source: Source;
+  /** For the folder that the user has chosen. Null lets the upload create that folder. */
+  readonly watch: FolderWatch | null;
   target: Place;
   state: UploadState;
   progress: Progress;
@@ -75,7 +78,16 @@ export class UploadQueue {
     return uploads;
   }
 
-  add({ account, bucket, name }: Place, sources: readonly Source[]): void {
+  /** Returns the first item that a running or waiting upload would replace, or store a file in. */
+  findBusy(items: readonly Entry[]): Entry | undefined {
+    const keys = new Set<string>();
+    for (const { target } of [...this.byState.running, ...this.byState.waiting])
+      for (let place = target; place.name !== '' && !keys.has(keyOf(place)); place = parentOf(place))
+        keys.add(keyOf(place));
+    return items.find((item) => keys.has(keyOf(item)));
+  }
+
+  add({ account, bucket, name }: Place, sources: readonly Source[], watch: FolderWatch | null = null): void {
     if (this.count('running', 'waiting') === 0) this.forgetEnded();
     if (this.count() + sources.length > MAX_UPLOADS)
       throw new Error('The page uploads at most 100,000 files at a time. Choose fewer, or use a sync client.');
@@ -92,7 +104,7 @@ export class UploadQueue {
         error: null,
         transfer: earlier?.transfer ?? null,
       };
-      this.move({ id: ++this.lastId, source, target, state: 'waiting', progress: START, ...unset }, 'waiting');
+      this.move({ id: ++this.lastId, source, watch, target, state: 'waiting', progress: START, ...unset }, 'waiting');
     }
     this.startNext();
   }

@@ -6,7 +6,8 @@ import { nowMs, setTimer, sleep } from '../../../web/clock.ts';
 import { toastError } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { refuseNewReaders } from '../changes.ts';
-import type { Place } from '../places.ts';
+import { FolderWatch } from '../folder-watch.ts';
+import { displayName, type Entry, type Place } from '../places.ts';
 import { notifyChange } from '../resource.ts';
 import { expireSession, session } from '../session.ts';
 import { withConsent } from '../sharing/readers.tsx';
@@ -50,8 +51,15 @@ function enqueue(own: Session, queue: UploadQueue, folder: Place, sources: Sourc
   const paths = sources.flatMap(({ path, problem }) => (problem === undefined ? path : []));
   return withConsent({ folder, action: 'Upload' }, async (acceptsReaders) => {
     if (!acceptsReaders && sources.length <= MAX_UPLOADS) await refuseNewReaders(own, folder, paths);
-    queue.add(folder, sources);
+    queue.add(folder, sources, new FolderWatch(folder));
   });
+}
+
+/** A move or a deletion takes only the files that exist, so a later one would bring the old name back. */
+export function refuseDuringUpload(items: readonly Entry[]): void {
+  const busy = current?.queue.findBusy(items);
+  if (busy !== undefined)
+    throw new Error(`an upload to “${displayName(busy)}” is in progress. Wait until it has finished, or cancel it`);
 }
 
 function createTools(): UploadTools {

@@ -16,6 +16,7 @@ import {
 } from '../../../../object-client/sync/metadata.ts';
 import { SMALL_FILE_BYTES, uploadByHashmap } from '../../../../object-client/sync/upload-steps.ts';
 import { formatBytes } from '../../../web/format.ts';
+import { FolderGoneError } from '../folder-watch.ts';
 import { type Digests, readRange } from './digests.ts';
 import { affectsAll, changedError, statusOf, unreachableError } from './problems.ts';
 import type { Upload } from './queue.ts';
@@ -96,7 +97,8 @@ export class Transfer {
       return await this.store();
     } catch (error) {
       // After an interruption the blocks stay, so that the next attempt resumes.
-      if (this.isCancelled || !(affectsAll(error) || statusOf(error) === 500)) await this.releaseBlocks();
+      const canResume = affectsAll(error) || statusOf(error) === 500 || error instanceof FolderGoneError;
+      if (this.isCancelled || !canResume) await this.releaseBlocks();
       if (!this.isCancelled) throw error;
       if (this.isCommitInDoubt) throw new Error('Cancelled, but the server may have stored the file already.');
       return { state: 'cancelled' };
@@ -118,6 +120,7 @@ export class Transfer {
     if (file.size > this.container.maxHashmapBytes)
       throw new Error(`The page uploads files of up to ${formatBytes(this.container.maxHashmapBytes)}. Use rclone.`);
     if (target.name.endsWith('/')) {
+      await this.upload.watch?.checkUnlessRecent(this.container);
       await this.container.putFolderMarker(target.name.slice(0, -1));
       return { state: 'stored' };
     }
@@ -213,6 +216,7 @@ export class Transfer {
 
   private async sendWhole(name: string, headers: Headers): Promise<void> {
     const { container, file } = this;
+    await this.upload.watch?.checkUnlessRecent(container);
     if (file.size > UNCHECKED_BYTES) this.report({ stage: 'sending', fraction: 0 });
     const response = await this.send({
       method: 'PUT',
@@ -237,6 +241,7 @@ export class Transfer {
       subject: name,
       parallelBlocks: PARALLEL_BLOCKS,
       putHashmap: async () => {
+        await this.upload.watch?.check(this.container);
         const missing = await this.container.putHashmap(name, digests, headers, false);
         unsentBlocks = missing?.length ?? 0;
         advance(0);
