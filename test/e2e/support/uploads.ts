@@ -29,7 +29,7 @@ export async function pick(page: Page, paths: string | string[], button = 'Uploa
 
 /** Drags files from outside the browser. `hovering` runs before they are released. */
 export async function drop(page: Page, files: string[], hovering = async () => {}, over?: Locator): Promise<void> {
-  await page.getByRole('button', { name: 'Upload files' }).first().waitFor();
+  await (over ?? page.getByRole('button', { name: 'Upload files' }).first()).waitFor();
   const devtools = await page.context().newCDPSession(page);
   const { x, y } = (await over?.boundingBox()) ?? { x: 295, y: 495 };
   const drag = (type: 'dragEnter' | 'dragOver' | 'drop') =>

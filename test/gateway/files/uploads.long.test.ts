@@ -1,7 +1,7 @@
 /** Uploads and images in Chromium. */
 import { randomBytes } from 'node:crypto';
 import { utimesSync, writeFileSync } from 'node:fs';
-import type { Page } from 'playwright-core';
+import type { Locator, Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { BLOCK_BYTES } from '../../../src/object-client/blocks.ts';
 import { shareBrowser } from '../../e2e/support/browser.ts';
@@ -9,6 +9,8 @@ import { inspect, signIn } from '../../e2e/support/files-page.ts';
 import { Keyboard } from '../../e2e/support/keyboard.ts';
 import { drop, finishUploads, pick, uploadPanel, writeLocalFiles } from '../../e2e/support/uploads.ts';
 import { requireTools } from '../../support/tools.ts';
+import { choose, expectRows, press } from './browsing.ts';
+import { see, submit } from './controls.ts';
 import { type Site, startSite } from './site.ts';
 
 const route = '#/files/demo/box';
@@ -174,6 +176,66 @@ requireTools(['chromium'])('uploads in Chromium', () => {
     await page.getByText('does not fit the quota').nth(1).waitFor();
     await inspect(page, 'failed');
     expect([await site.names(), JSON.parse(String((await site.request('GET', 'box?hashmap')).body))]).toEqual([[], []]);
+  });
+
+  it('keep their folder from being renamed or deleted here, and notice a rename elsewhere', SLOW, async () => {
+    const { site, page } = await setUp({ 'vm/notes': 'text', 'vm2/notes': 'text' });
+    const { held, release } = holdBlocks(site);
+    const path = writeLocalFiles({ 'disk.raw': DISK })('disk.raw');
+    const row = (name: string) => page.getByRole('main').getByRole('link', { name, exact: true });
+    await drop(page, [path], undefined, row('vm'));
+    await held;
+    const expectRefusal = async () => {
+      await see(page, 'An upload to “vm” is in progress');
+      await inspect(page, 'upload-in-progress');
+      await press(page, 'Dismiss');
+    };
+    for (const action of ['Rename…', 'Move…', 'Delete']) await choose(page, 'vm', action).then(expectRefusal);
+    await row('vm').dragTo(row('vm2')).then(expectRefusal);
+    await choose(page, 'vm2', 'Rename…');
+    await submit(page, 'Name', 'v');
+    await expectRows(page, 'v', 'vm');
+
+    await site.request('MOVE', 'box/vm/notes', '', { destination: 'box/new/notes' });
+    release();
+    await see(page, 'The folder “vm” is no longer there');
+    await inspect(page, 'folder-gone');
+    await expectRows(page, 'new', 'v');
+    await drop(page, [path], undefined, row('new'));
+    expect(await finishUploads(page, '1 of 2 files uploaded')).toContain('no data had to be sent');
+    expect(await site.names()).toEqual(['new/disk.raw', 'new/notes', 'v/notes']);
+    await expect.poll(async () => JSON.parse(String((await site.request('GET', 'box?hashmap')).body))).toEqual([]);
+  });
+
+  it('take files that are dropped on the disk images, on the first page, and on a bucket', SLOW, async () => {
+    const site = await startSite();
+    const path = writeLocalFiles({ 'a.raw': 'a', 'b.txt': 'b', 'c.raw': 'c', 'd.txt': 'd', 'e.txt': 'e' });
+    const page = await site.open(browser(), { route: '#/images' });
+    const dropOn = async (target: Locator, name: string, hint: string) => {
+      const hovering = () => see(page, hint).then(() => inspect(page, `drop-${name}`));
+      await drop(page, [path(name)], hovering, target);
+    };
+    const heading = (name: string) => page.getByRole('heading', { name, exact: true });
+    const openFirstPage = () => page.getByRole('navigation').getByRole('link', { name: 'Files' }).first().click();
+    await dropOn(heading('Disk images'), 'a.raw', 'Drop to upload to images');
+    await finishUploads(page, '1 file uploaded');
+
+    await openFirstPage();
+    await see(page, 'They go into a new bucket, “my-files”');
+    await inspect(page, 'only-images');
+    await dropOn(page.getByRole('link', { name: 'images', exact: true }), 'c.raw', 'Drop to upload to images');
+    await finishUploads(page, '1 file uploaded');
+    await dropOn(heading('Files'), 'b.txt', 'Drop to upload to my-files');
+    await finishUploads(page, '1 file uploaded');
+
+    await openFirstPage();
+    const bucket = page.getByRole('table').getByRole('link', { name: 'my-files' });
+    await bucket.waitFor();
+    await dropOn(heading('Files'), 'e.txt', 'Drop on a bucket');
+    await dropOn(bucket, 'd.txt', 'Drop to upload to my-files');
+    await finishUploads(page, '1 file uploaded');
+    expect(await site.names('images')).toEqual(['a.raw', 'c.raw']);
+    expect(await site.names('my-files')).toEqual(['b.txt', 'd.txt']);
   });
 
   it('take thousands of files into a folder of another account', SLOW, async () => {

@@ -25,6 +25,8 @@ interface ListingQuery {
   readonly order?: Order | null;
   /** At least `SORTED_ENTRIES`. */
   readonly limit?: number;
+  /** Gives each file the time at which the server stored it, instead of the uploaded file's own. */
+  readonly usesServerTimes?: boolean;
   onProgress?(found: number): void;
 }
 
@@ -52,7 +54,7 @@ export async function listEntries(
   folders: readonly Place[],
   query: ListingQuery = {},
 ): Promise<Listing> {
-  const { search = '', order = null, limit = SORTED_ENTRIES, onProgress } = query;
+  const { search = '', order = null, limit = SORTED_ENTRIES, usesServerTimes, onProgress } = query;
   // Two further rows are the folder's marker, and the one which shows that there are more.
   const pageRows = order === null && limit === SORTED_ENTRIES ? (limit + 2) / 2 : ROWS_PER_REQUEST;
   let entries: Entry[] = [];
@@ -62,7 +64,7 @@ export async function listEntries(
     // A folder can have both a marker and content.
     const isNew = ({ isFolder, name }: Entry) => !isFolder || (!seen.has(name) && seen.add(name));
     for await (const rows of readPages(session, folder, search, pageRows)) {
-      const found = rows.map((row) => entryOf(folder, row)).filter(isNew);
+      const found = rows.map((row) => entryOf(folder, usesServerTimes ? { ...row, mtime: '' } : row)).filter(isNew);
       total += found.length;
       entries = sortEntries([...entries, ...found], order).slice(0, limit);
       if (order === null && total > limit) return { entries, total: null, order };

@@ -24,6 +24,8 @@ const PROTECTION = {
   'x-robots-tag': 'noindex',
 };
 const SHOWN = /^(accept-ranges|content-(length|range|type)|etag|last-modified)$/;
+/** The objects of this bucket are raw disks, whose names have no extension. */
+const SNAPSHOTS = 'snapshots';
 const ENDED = withCode(
   'ticket-ended',
   text(403, 'The ticket has expired or its session has ended. Start the download again.'),
@@ -119,7 +121,7 @@ async function file(
   const shown = Object.entries(response.headers).filter(
     ([each]) => SHOWN.test(each) || (isInline && each === 'content-encoding'),
   );
-  const fileName = portableName(name.split('/').at(-1)!);
+  const fileName = portableName(name.split('/').at(-1)! + (container === SNAPSHOTS ? '.raw' : ''));
   const headers = {
     ...Object.fromEntries(shown),
     ...(isInline && displayHeaders(String(response.headers['content-type']))),

@@ -20,6 +20,7 @@ import { caller, client, isAdmin, isRestrictedKey } from '../api.ts';
 import { ensureBucket } from '../buckets.ts';
 import { downloadZip } from '../downloads.ts';
 import { ignoreRefusal } from '../errors.ts';
+import { IMAGES } from '../images/origins.ts';
 import { displayName, hrefOf, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
 import { isReadOnly } from '../rights.ts';
@@ -27,6 +28,10 @@ import { DropZone, UploadButtons } from '../uploads/controls.tsx';
 import { confirmBucketRemoval, NewBucketDialog } from './create.tsx';
 
 const FIRST_BUCKET = 'my-files';
+
+/** The buckets of disks are no place for other files, unless the key is restricted to one of them. */
+const needsFirstBucket = (buckets: readonly ContainerView[]) =>
+  buckets.every(({ name }) => name === SNAPSHOTS || (name === IMAGES && caller.value?.key.bucket !== IMAGES));
 
 const canCreate = (account: string) => isAdmin(account) && !isReadOnly();
 
@@ -85,7 +90,10 @@ export function Buckets({ account }: { account: string }) {
   const isOwn = isAdmin(account);
   const placeOf = ({ name }: ContainerView) => ({ account, bucket: name, name: '' });
   const nameCell = (row: ContainerView) => (
-    <div class="entry folder">
+    <div
+      class="entry folder"
+      data-folder={canCreate(account) && row.name !== SNAPSHOTS ? hrefOf(placeOf(row)) : undefined}
+    >
       <Icon name={row.name === SNAPSHOTS ? 'snapshot' : 'backup'} />
       <div class="entry-names">
         <Name text={displayName(placeOf(row))} href={hrefOf(placeOf(row))} />
@@ -141,7 +149,10 @@ export function Buckets({ account }: { account: string }) {
             pageRows={100}
             empty={empty}
           />
-          {isOwn && rows?.length === 1 && rows[0]!.name === SNAPSHOTS && empty}
+          {canCreate(account) &&
+            rows !== null &&
+            rows.length > 0 &&
+            (needsFirstBucket(rows) ? <FirstUpload account={account} /> : <DropZone />)}
         </>
       )}
     </Loaded>

@@ -8,6 +8,7 @@ import {
   Field,
   FormDialog,
   type FormValues,
+  Loaded,
   type MenuItem,
   Notice,
   Snippet,
@@ -21,11 +22,9 @@ import { refuseNewReaders } from '../changes.ts';
 import { displayName, type Entry, SNAPSHOTS } from '../places.ts';
 import { notifyChange, useResource } from '../resource.ts';
 import { FolderReaders, withConsent } from '../sharing/readers.tsx';
+import { readDiskBytes } from './disk-size.ts';
 import { ganetiOption, IMAGES, isImage, originOf, storageClassFields } from './origins.ts';
-import { saveSnapshot } from './save.ts';
-
-/** The disk in a packed image is larger than its file. This size holds the usual cloud images. */
-const PACKED_GIB = 20;
+import { checkImageName, saveSnapshot } from './save.ts';
 
 export function imageActions(entry: Entry): MenuItem[] {
   if (entry.isFolder || !isImage(entry)) return [];
@@ -37,8 +36,6 @@ export function imageActions(entry: Entry): MenuItem[] {
 function OriginDialog({ image }: { image: Entry }) {
   const { account } = client();
   const origin = originOf(image);
-  const isRaw = image.bucket === SNAPSHOTS || image.name.endsWith('.raw');
-  const sizeGiB = Math.max(Math.ceil(image.bytes! / 2 ** 30), isRaw ? 1 : PACKED_GIB);
   return (
     <Dialog title="Use for a disk" wide>
       <p>
@@ -48,11 +45,7 @@ function OriginDialog({ image }: { image: Entry }) {
       {isSnippetName(origin) && !/\p{Cc}/u.test(origin) ? (
         <>
           <Snippet caption label="Origin" text={origin} />
-          <Snippet
-            caption
-            label="Ganeti: option of gnt-instance add -t ext --no-install"
-            text={ganetiOption(image, account, sizeGiB)}
-          />
+          <GanetiOption image={image} />
           <Snippet caption label="Kubernetes: fields of a StorageClass" text={storageClassFields(image, account)} />
           <p class="muted">
             The new disk must be at least as large as the one in the image. With <code>account</code>, its snapshots
@@ -68,16 +61,38 @@ function OriginDialog({ image }: { image: Entry }) {
   );
 }
 
+function GanetiOption({ image }: { image: Entry }) {
+  const disk = useResource(async (signal) => ({ bytes: await readDiskBytes(client(signal), image) }), []);
+  return (
+    <Loaded resource={disk}>
+      {({ bytes }) => (
+        <>
+          <Snippet
+            caption
+            label="Ganeti: option of gnt-instance add -t ext --no-install"
+            text={ganetiOption(image, client().account, bytes)}
+          />
+          {bytes === null && (
+            <Notice>
+              The size of the disk in this image is known only once it is unpacked. Replace <code>SIZE</code> with at
+              least that size, as in <code>40g</code>.
+            </Notice>
+          )}
+        </>
+      )}
+    </Loaded>
+  );
+}
+
 function SaveDialog({ snapshot }: { snapshot: Entry }) {
   const { account } = client();
   const buckets = useResource((signal) => listContainers(client(signal), account), []).data ?? [];
   const others = buckets.map(({ name }) => name).filter((name) => name !== IMAGES && name !== SNAPSHOTS);
   const chosen = useSignal(IMAGES);
-  const save = async ({ bucket = IMAGES, name = '' }: FormValues) => {
-    if (name.split('/').some((part) => /^\.{0,2}$/.test(part.trim())))
-      throw new Error('enter a file name, such as debian.raw or templates/debian.raw');
-    await ensureBucket(account, bucket);
+  const save = async ({ bucket = IMAGES, name: typed = '' }: FormValues) => {
     const folder = { account, bucket, name: '' };
+    const name = await checkImageName(client(), folder, typed);
+    await ensureBucket(account, bucket);
     await withConsent({ folder, action: 'Save' }, async (acceptsReaders) => {
       if (!acceptsReaders) await refuseNewReaders(client(), folder, [name]);
       await saveSnapshot(client(), snapshot, { ...folder, name }).finally(notifyChange);

@@ -14,10 +14,14 @@ export function originOf({ account, bucket, name }: Place): string {
   return bucket === SNAPSHOTS ? name : `object:/${account}/${bucket}/${name}`;
 }
 
-/** `account` gets the snapshots of the disk. Ganeti splits the option at each comma that has no backslash. */
-export function ganetiOption(image: Place, account: string, sizeGiB: number): string {
+/**
+ * `account` gets the snapshots of the disk. Ganeti splits the option at each comma that has no backslash. An unknown
+ * size becomes the placeholder `SIZE`.
+ */
+export function ganetiOption(image: Place, account: string, diskBytes: number | null): string {
+  const size = diskBytes === null ? 'SIZE' : `${Math.max(1, Math.ceil(diskBytes / 2 ** 30))}g`;
   const origin = originOf(image).replace(/[\\,]/g, '\\$&');
-  return `--disk ${shellWord(`0:size=${sizeGiB}g,provider=archipelago,origin=${origin},account=${account}`)}`;
+  return `--disk ${shellWord(`0:size=${size},provider=archipelago,origin=${origin},account=${account}`)}`;
 }
 
 /** A JSON string is also a YAML scalar. */

@@ -2,15 +2,30 @@
 import type { ComponentChildren } from 'preact';
 import { gatewayCodeOf } from '../../../../object-client/responses.ts';
 import { formatBytes, formatCount } from '../../../web/format.ts';
-import { Button, Card, type Column, Empty, Icon, Loaded, Menu, Name, Page, Table, Time } from '../../../web/ui.ts';
-import { caller, client } from '../api.ts';
+import {
+  Badge,
+  Button,
+  Card,
+  type Column,
+  Empty,
+  Icon,
+  Loaded,
+  Menu,
+  Name,
+  Page,
+  Table,
+  Time,
+} from '../../../web/ui.ts';
+import { client } from '../api.ts';
+import { type Access, useAccess } from '../browse/access.ts';
+import { actionsOf } from '../browse/actions.tsx';
 import { ensureBucket } from '../buckets.ts';
-import { downloadFile } from '../downloads.ts';
 import { listEntries } from '../listing.ts';
 import { displayName, type Entry, hrefOf, keyOf, type Place, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
+import { isReadOnly } from '../rights.ts';
 import { FolderReaders } from '../sharing/readers.tsx';
-import { UploadButton } from '../uploads/controls.tsx';
+import { DropZone, UploadButton } from '../uploads/controls.tsx';
 import { imageActions } from './dialogs.tsx';
 import { IMAGES } from './origins.ts';
 
@@ -20,19 +35,14 @@ const REFRESH_MS = 15_000;
 
 export function ImagesPage() {
   const { account } = client();
-  const upload = !caller.value?.key.readOnly && (
-    <UploadButton
-      text="Upload image"
-      folder={{ account, bucket: IMAGES, name: '' }}
-      prepare={() => ensureBucket(account, IMAGES)}
-    />
-  );
+  const destination = { folder: { account, bucket: IMAGES, name: '' }, prepare: () => ensureBucket(account, IMAGES) };
   return (
     <Page
       title="Disk images"
-      actions={upload}
+      actions={!isReadOnly() && <UploadButton text="Upload image" {...destination} />}
       description="New disks of virtual machines can start from an image or a snapshot."
     >
+      {!isReadOnly() && <DropZone {...destination} />}
       <Section title="Snapshots" bucket={SNAPSHOTS}>
         <Empty icon="snapshot" title="No snapshots">
           The snapshots of your account’s disks appear here.
@@ -47,15 +57,18 @@ export function ImagesPage() {
   );
 }
 
-const COLUMNS: readonly Column<Entry>[] = [
+const columnsOf = (access: Access): Column<Entry>[] => [
   {
     header: 'Name',
     kind: 'main',
     sortBy: displayName,
     cell: (entry) => (
-      <span class="row nowrap">
+      <span class="row nowrap" data-folder={entry.isFolder && access.canWrite(entry) ? hrefOf(entry) : undefined}>
         <Icon name={entry.isFolder ? 'folder' : entry.bucket === SNAPSHOTS ? 'snapshot' : 'image'} />
         <Name text={displayName(entry)} href={entry.isFolder ? hrefOf(entry) : undefined} />
+        {access.badgesOf(entry, false).map((text) => (
+          <Badge tone={text === 'Hidden' ? 'neutral' : 'info'}>{text}</Badge>
+        ))}
       </span>
     ),
   },
@@ -70,13 +83,7 @@ const COLUMNS: readonly Column<Entry>[] = [
   {
     header: 'Actions',
     kind: 'actions',
-    cell: (entry) => (
-      <Menu
-        small
-        label={`Actions for ${displayName(entry)}`}
-        items={[...imageActions(entry), !entry.isFolder && { text: 'Download', onClick: () => downloadFile(entry) }]}
-      />
-    ),
+    cell: (entry) => <Menu small label={`Actions for ${displayName(entry)}`} items={actionsOf(entry, access)} />,
   },
 ];
 
@@ -94,7 +101,7 @@ function renderMainAction(entry: Entry) {
 
 /** Returns null if the bucket does not exist. */
 function listBucket(bucket: Place, signal: AbortSignal) {
-  return listEntries(client(signal), [bucket], { order: NEWEST_FIRST }).catch((error) => {
+  return listEntries(client(signal), [bucket], { order: NEWEST_FIRST, usesServerTimes: true }).catch((error) => {
     if (gatewayCodeOf(error) === 'no-container') return null;
     throw error;
   });
@@ -108,6 +115,7 @@ function Section({ title, bucket, children }: { title: string; bucket: string; c
     [],
     bucket === SNAPSHOTS ? { everyMs: REFRESH_MS } : {},
   );
+  const access = useAccess(place);
   const { entries = [], total = 0 } = resource.data ?? {};
   const open = resource.data && (
     <Button small icon="folder" href={hrefOf(place)} label={`Open bucket ${bucket}`}>
@@ -126,7 +134,7 @@ function Section({ title, bucket, children }: { title: string; bucket: string; c
         {() => (
           <Table
             label={`List of ${title.toLowerCase()}`}
-            columns={COLUMNS}
+            columns={columnsOf(access)}
             rows={entries}
             rowKey={keyOf}
             pageRows={10}

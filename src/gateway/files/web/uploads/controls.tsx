@@ -56,6 +56,7 @@ export function uploadNewVersion(file: Place): void {
   });
 }
 
+const keyOrNull = (place: Place | undefined) => (place ? keyOf(place) : null);
 const hasFiles = (event: DragEvent) => event.dataTransfer?.types.includes('Files') === true;
 
 // A browser would open a file that no zone accepts, and with that leave the page and end its uploads.
@@ -66,8 +67,16 @@ for (const type of ['dragover', 'drop'] as const)
     event.dataTransfer!.dropEffect = 'none';
   });
 
-/** While it is shown, the row of a subfolder accepts files for that, and the rest of the window for the folder. */
-export function DropZone({ folder, prepare }: Destination) {
+function rowAt(event: DragEvent) {
+  const found = folderAt(event);
+  return found?.element.matches('tr') ? found : null;
+}
+
+/**
+ * While it is shown, the row of a folder or a bucket accepts files for that, and the rest of the window for `folder`.
+ * Without `folder`, only the rows accept files.
+ */
+export function DropZone({ folder, prepare }: Partial<Destination>) {
   /** A drag enters an element before it leaves the previous one. */
   const depth = useSignal(0);
   const target = useSignal(folder);
@@ -76,15 +85,16 @@ export function DropZone({ folder, prepare }: Destination) {
     const handle = (event: DragEvent) => {
       if (event.type === 'dragleave') depth.value = Math.max(0, depth.value - 1);
       if (!hasFiles(event) || document.querySelector('dialog[open]') !== null) return;
-      event.preventDefault();
-      event.dataTransfer!.dropEffect = 'copy';
-      if (event.type === 'dragenter') depth.value++;
-      const found = folderAt(event);
-      const row = found?.element.matches('tr') && folder.bucket === found.folder.bucket ? found : null;
+      const row = rowAt(event);
       const destination = row?.folder ?? folder;
-      markTarget(event.type === 'dragenter' || event.type === 'dragover' ? row?.element : undefined);
-      if (event.type === 'drop') void startUploads(destination, prepared(droppedSources(event.dataTransfer!), prepare));
-      else if (event.type !== 'dragleave' && keyOf(destination) !== keyOf(target.value)) target.value = destination;
+      event.preventDefault();
+      event.dataTransfer!.dropEffect = destination ? 'copy' : 'none';
+      if (event.type === 'dragenter') depth.value++;
+      const isHovering = ['dragenter', 'dragover'].includes(event.type);
+      markTarget(isHovering ? row?.element : undefined);
+      if (isHovering && keyOrNull(destination) !== keyOrNull(target.value)) target.value = destination;
+      if (event.type !== 'drop' || destination === undefined) return;
+      void startUploads(destination, prepared(droppedSources(event.dataTransfer!), row ? undefined : prepare));
     };
     // An element that is removed during a drag reports no leaving. The pointer moves again only after the drag.
     const reset = () => {
@@ -95,16 +105,22 @@ export function DropZone({ folder, prepare }: Destination) {
       document.addEventListener(type, handle, { signal });
     for (const type of ['drop', 'pointermove']) document.addEventListener(type, reset, { signal });
     return () => mounted.abort();
-  }, [folder.account, folder.bucket, folder.name]);
+  }, [keyOrNull(folder)]);
   return (
     depth.value > 0 && (
       <div class="drop-zone">
         <p>
           <Icon name="upload" />
-          <span>
-            Drop to upload to <StrongName text={displayName(target.value)} />
-          </span>
-          {prepare === undefined && <FolderReaders folder={target.value} />}
+          {target.value ? (
+            <>
+              <span>
+                Drop to upload to <StrongName text={displayName(target.value)} />
+              </span>
+              <FolderReaders key={keyOf(target.value)} folder={target.value} />
+            </>
+          ) : (
+            <span>Drop on a bucket to upload to it</span>
+          )}
         </p>
       </div>
     )
