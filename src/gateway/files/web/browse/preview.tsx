@@ -4,7 +4,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import { expectStatus } from '../../../../object-client/responses.ts';
 import { formatBytes, formatDateTime, plainText } from '../../../web/format.ts';
 import { useRefreshed } from '../../../web/resource.ts';
-import { Button, Dialog, Empty, Loaded, Notice } from '../../../web/ui.ts';
+import { Button, closeDialog, Dialog, Empty, Loaded, Notice } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { downloadFile, mediaUrl, pdfUrl } from '../downloads.ts';
 import { displayName, type Entry, keyOf } from '../places.ts';
@@ -13,6 +13,7 @@ import { describeItems } from './tasks.tsx';
 
 const MAX_TEXT_BYTES = 256 << 10;
 const MAX_PICTURE_BYTES = 64 << 20;
+const HISTORY_STATE = 'preview';
 
 export function PreviewDialog({ files, first }: { files: readonly Entry[]; first: Entry }) {
   const index = useSignal(files.indexOf(first));
@@ -27,6 +28,7 @@ export function PreviewDialog({ files, first }: { files: readonly Entry[]; first
     addEventListener('keydown', onKey);
     return () => removeEventListener('keydown', onKey);
   }, []);
+  useLayoutEffect(closeOnBack, []);
   const actions = (
     <>
       {files.length > 1 && (
@@ -50,6 +52,19 @@ export function PreviewDialog({ files, first }: { files: readonly Entry[]; first
       </p>
     </Dialog>
   );
+}
+
+/** A preview looks like a page, so it has a history entry: Back closes it, and stays in the folder. */
+function closeOnBack(): () => void {
+  const isOwnEntry = () => history.state === HISTORY_STATE;
+  const onPopState = () => isOwnEntry() || closeDialog();
+  // A reload, or Forward, returns to the entry of an earlier preview.
+  if (!isOwnEntry()) history.pushState(HISTORY_STATE, '');
+  addEventListener('popstate', onPopState);
+  return () => {
+    removeEventListener('popstate', onPopState);
+    if (isOwnEntry()) history.back();
+  };
 }
 
 /** A refresh would restart a playing video. */
