@@ -109,8 +109,8 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
   if (path === null || !account) return text(412, `The header ${header} must have the form CONTAINER/OBJECT.`);
   const other = { account, ...path };
   const [from, to] = method === 'PUT' ? [other, context.resource] : [context.resource, other];
-  const allowsExposure = isTrue(firstHeader(headers, 'x-allow-exposure'));
-  const keepsAccess = isTrue(firstHeader(headers, 'x-keep-access')) ? { allowsExposure } : undefined;
+  const exposure = isTrue(firstHeader(headers, 'x-allow-exposure')) ? 'allow' : undefined;
+  const keepsAccess = isTrue(firstHeader(headers, 'x-keep-access'));
   if (keepsAccess && (!isMove || from.account !== to.account))
     return text(400, 'X-Keep-Access needs a move within one account.');
   const keepsPolicy = firstHeader(headers, 'x-keep-policy') === 'true';
@@ -118,7 +118,7 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
   const asManifest = query.get('multipart-manifest') === 'get';
   const { source, ...committed } = await core.copyObject(
     context,
-    { from, to, asManifest, isMove, version, keepsPolicy, keepsAccess },
+    { from, to, asManifest, isMove, version, keepsPolicy, keepsAccess, exposure },
     ({ bytes, metadata }, wallMs) => {
       // `If-None-Match: *` applies to the target, and HTTP's other conditions to the source.
       const { noneMatch, ...others } = conditionsOf(headers);
@@ -129,6 +129,7 @@ async function copy(request: SwiftRequest, context: core.ObjectContext): Promise
         fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
         ...changeOf(request, wallMs, metadata?.headers),
         isFresh,
+        ...(headers['x-remove-delete-at'] !== undefined && { dropsExpiry: true as const }),
         range: ranges.length === 1 ? ranges[0]! : null,
       };
     },

@@ -12,8 +12,11 @@ import { lengthOf } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
 import { numberOf } from '../core/versions.ts';
 import { lifecycleSubject } from '../lifecycle/rules.ts';
+import { uploadKey, uploadOf } from '../multipart/records.ts';
 import { objectOf, snapshotTag } from '../object-codec.ts';
 import { keyOfTag } from '../pending/records.ts';
+import type { Source } from '../sharing/arrivals.ts';
+import type { CopyOrigin } from '../sharing/moves.ts';
 import { claimBucket } from './buckets/bucket-steps.ts';
 import { unexpired } from './expiry.ts';
 import { newPieceKeys } from './hash-index.ts';
@@ -24,7 +27,9 @@ import { readVersion, versionKeys } from './old-versions.ts';
 import { completePending } from './pending/pending-steps.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
-import { hasContent, keepAccess, sharingKeysOf } from './sharing/object-moves.ts';
+import { protectArrival, readSources, recordedSource, sourceKeysOf } from './sharing/arrivals.ts';
+import { type FileTrace, traceFile } from './sharing/file-traces.ts';
+import { carryAccess, sharingKeysOf } from './sharing/object-moves.ts';
 import { changeSharing, isWritableByShare } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
 
@@ -39,9 +44,11 @@ interface CommitStep {
   readonly key: ObjectKey;
   /** The target's name and container before the step. */
   readonly state: ObjectState;
-  /** For a move that keeps its access: whether a folder with the target's name has content. */
-  readonly isOccupied: boolean;
+  /** For the copy of an old version: what has become of its file. */
+  readonly trace: FileTrace | null;
 }
+
+const NO_SOURCES: readonly Source[] = [];
 
 export class ObjectCommits {
   private readonly service: ObjectService;
@@ -168,22 +175,22 @@ export class ObjectCommits {
     keys: readonly Uint8Array[],
     recordOf: (step: Step) => NewRecord | Refused,
   ): Promise<Refused | Committed> {
-    const { account, container, name, moved, completes } = request;
+    const { account, container, name, moved, completes, origin } = request;
     const key = { account, container, name };
     const allKeys = [...keys, ...(moved ? objectKeys(moved) : [])];
     if (completes) allKeys.push(...uploadKeys({ ...key, ...completes }));
-    const run = (isOccupied: boolean, stepKeys: readonly Uint8Array[]) =>
-      this.service.onObject(key, attempt, stepKeys, (step, state): Refused | Committed => {
-        const commit = { step, request, key, state, isOccupied };
+    if (moved?.access) allKeys.push(...sharingKeysOf(moved), ...sharingKeysOf(key));
+    if (origin) allKeys.push(...sourceKeysOf(origin));
+    const run = (trace: FileTrace | null) =>
+      this.service.onObject(key, attempt, allKeys, (step, state): Refused | Committed => {
+        const commit = { step, request, key, state, trace };
         const outcome = this.findEarlierOutcome(commit) ?? this.checkTarget(commit) ?? this.checkMoveSource(commit);
         if (outcome !== null) return outcome;
         const record = recordOf(step);
         return 'refused' in record ? record : this.store(commit, this.completeRecord(commit, record));
       });
-    if (moved?.access === undefined) return run(false, allKeys);
-    return hasContent(this.service.options.table, key).then((isOccupied) =>
-      run(isOccupied, [...allKeys, ...sharingKeysOf(moved), ...sharingKeysOf(key)]),
-    );
+    if (origin?.version === undefined) return run(null);
+    return traceFile(this.service.options.table, origin, origin.version).then(run);
   }
 
   /** Returns the result of an earlier attempt, or the refusal of a multipart upload that has changed or ended. */
@@ -225,7 +232,7 @@ export class ObjectCommits {
     const predecessor = source ?? object;
     const described = { ...record, ...(inPlace && metadataOfCopy(inPlace, object!)) };
     // A carried link reads segments with the rights of the writer, which must not become those of the mover.
-    const author = moved?.access?.rights && isManifest(source!) ? source!.writer : writer;
+    const author = moved?.access?.rights && isManifest(source!) && isManifest(record) ? source!.writer : writer;
     return {
       ...(keepsTags && object !== null ? withTagsOf(object, described) : described),
       ...(predecessor && { firstUpload: predecessor.firstUpload ?? predecessor.upload }),
@@ -236,21 +243,58 @@ export class ObjectCommits {
   }
 
   /** Stores the record, and makes the changes that follow from it. A refusal discards all changes of the step. */
-  private store({ step, request, key, state, isOccupied }: CommitStep, after: ObjectRecord): Refused | Committed {
+  private store(commit: CommitStep, after: ObjectRecord): Refused | Committed {
+    const { step, request, key, state } = commit;
     const { completes, pending, moved, sharing } = request;
     const { clock } = this.service;
+    const sources = this.readSources(commit);
+    if ('refused' in sources) return sources;
     const stored = replaceObject(this.service, step, state, after)!;
     if (completes) endUpload(step, clock, { ...key, ...completes }, stored);
     if (pending !== undefined) completePending(step, pending);
     if (after.attributes?.isPublic) claimBucket(step, key);
     if (moved) this.removeSource(step, moved, key, stored);
-    const move = moved?.access && { ...moved.access, from: moved, to: key, object: stored, isOccupied };
+    const move = moved?.access && { ...moved.access, from: moved, to: key, object: stored };
     const refused =
-      (move && keepAccess(step, clock, move)) ?? (sharing && changeSharing(step, clock, key, after, sharing));
+      (move && carryAccess(step, clock, move)) ??
+      (sharing && changeSharing(step, clock, key, after, sharing)) ??
+      this.keepHidden(commit, stored, sources);
     if (refused) return refused;
     const lifecycle = lifecycleSubject(state.container!, key.name, stored);
     return lifecycle === undefined ? committed(stored) : { ...committed(stored), lifecycle };
   }
+
+  /** Returns the hidden content that the new object has. It must precede the end of a multipart upload. */
+  private readSources({ step, request, key, trace }: CommitStep): readonly Source[] | Refused {
+    const { clock } = this.service;
+    const { completes } = request;
+    const origin = originOf(request);
+    if (origin) return readSources(step, clock, origin, key, trace);
+    const hidden = completes && uploadOf(step.get(uploadKey({ ...key, ...completes })))?.settings.hiddenSource;
+    return hidden ? [recordedSource(step, clock, key, hidden)] : NO_SOURCES;
+  }
+
+  private keepHidden({ step, request, key }: CommitStep, object: ObjectRecord, sources: readonly Source[]) {
+    // A public ACL grants access to all.
+    if (sources.length === 0 || object.attributes?.isPublic) return null;
+    const { completes, moved, sharing } = request;
+    const mayHide = originOf(request)?.mayHide ?? completes?.mayHide;
+    // A client that carries shares has prepared the new folder itself.
+    const hides = !mayHide ? 'nothing' : moved?.access ? 'object' : 'folder';
+    const granted = { share: Boolean(sharing?.grants?.length), link: Boolean(sharing?.link) };
+    return protectArrival(step, this.service.clock, { key, object, sources, hides, granted });
+  }
+}
+
+/** A move that carries access names its source in `moved` at every feature level. */
+function originOf({ origin, moved }: CommitRequest): CopyOrigin | undefined {
+  if (origin !== undefined || moved?.access === undefined || moved.access.allowsExposure) return origin;
+  return {
+    account: moved.account,
+    container: moved.container,
+    name: moved.name,
+    mayHide: moved.access.rights !== null,
+  };
 }
 
 function withTagsOf(replaced: ObjectRecord, { attributes, ...record }: NewRecord): NewRecord {

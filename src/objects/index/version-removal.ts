@@ -10,7 +10,9 @@
 import { AccountOverload } from '../account-overload.ts';
 import { isReplaceable } from '../backup/copy-marks.ts';
 import type { Attempt, Refused, Removed, VersionRemoval } from '../calls.ts';
+import { containerOf } from '../codec.ts';
 import { evaluateConditions } from '../core/conditions.ts';
+import { containerKey, type ObjectKey } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { hasId, idOf, numberOf } from '../core/versions.ts';
 import { historyKey, oldVersionOf, versionKey } from '../version-codec.ts';
@@ -19,6 +21,8 @@ import type { ObjectService } from './object-service.ts';
 import { OldVersions, versionKeys } from './old-versions.ts';
 import { bury, type ObjectState, readObject, setCurrent } from './replace-object.ts';
 import { firstEntry } from './scans.ts';
+import { protectArrival, recordedSource, sourcesOfTrace } from './sharing/arrivals.ts';
+import { type FileTrace, traceFile } from './sharing/file-traces.ts';
 import type { Step } from './step.ts';
 
 /** Each further scan means that another request has deleted the predecessor meanwhile. */
@@ -29,6 +33,8 @@ interface Predecessor {
   readonly below: number;
   readonly insertions: number | undefined;
   readonly number: number | null;
+  /** Null for a delete marker. */
+  readonly trace: FileTrace | null;
 }
 
 /** Ends a run of the step without a result, and thus without a receipt. */
@@ -62,7 +68,8 @@ export async function removeVersion(
       if (!(error instanceof ScanNeeded)) throw error;
       const { below, insertions } = error;
       const older = oldVersionOf(await firstEntry(service.options.table, historyKey(key), versionKey(key, below - 1)));
-      scanned = { below, insertions, number: older && numberOf(older) };
+      const trace = older && !older.isMarker ? await traceFile(service.options.table, key, numberOf(older)) : null;
+      scanned = { below, insertions, number: older && numberOf(older), trace };
     }
   }
   throw new AccountOverload('other requests kept deleting the versions of this object');
@@ -92,6 +99,8 @@ function decide(
     // Otherwise an object that has expired could not be restored: it would expire again at once.
     const restored = unexpired(previous, service.clock.wallMs()) ?? { ...previous, deleteAt: null };
     setCurrent(service.clock, step, readObject(step, key, service.clock), restored);
+    const refused = copyOf === undefined ? keepReaders(service, step, key, target, restored, scanned!) : null;
+    if (refused !== null) return refused;
   }
   const current = readObject(step, key, service.clock).object;
   return {
@@ -99,6 +108,22 @@ function decide(
     ...(current !== null && { current: idOf(current) }),
     ...(target.isMarker && { wasMarker: true }),
   };
+}
+
+/** A version that returns gets no reader that its file lacked at its deletion, or lacks under a later name. */
+function keepReaders(
+  { clock }: ObjectService,
+  step: Step,
+  key: ObjectKey,
+  removed: ObjectRecord,
+  { size, contentType }: ObjectRecord,
+  { below, insertions, trace }: Predecessor,
+): Refused | null {
+  if (!containerOf(step.get(containerKey(key.account, key.container)))?.hasShares) return null;
+  const sources = sourcesOfTrace(step, clock, trace!, key);
+  if (sources === null) throw new ScanNeeded(below, insertions);
+  if (removed.isMarker) sources.push(recordedSource(step, clock, key, removed));
+  return protectArrival(step, clock, { key, object: { size, contentType }, sources, hides: 'object' });
 }
 
 function predecessorOf(target: ObjectRecord, old: OldVersions, scanned: Predecessor | null): ObjectRecord | null {

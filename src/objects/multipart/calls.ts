@@ -3,6 +3,7 @@ import type { Commit, NewContent, Refused } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+import type { CopyOrigin } from '../sharing/moves.ts';
 import type { CompletedUpload, UploadKey, UploadRecord, UploadSettings } from './records.ts';
 
 export interface ListedPart extends Pick<ObjectRecord, 'size' | 'etag' | 'checksum' | 'modifiedAtMs'> {
@@ -23,6 +24,8 @@ export interface PartCommit
   readonly number: number;
   /** The part shares all of its blocks, so no data was written. */
   readonly isCopy?: true;
+  /** See `Commit.origin`. */
+  readonly origin?: CopyOrigin;
 }
 
 /** The upload that a commit completes. */
@@ -32,6 +35,8 @@ export interface UploadCompletion {
   readonly revision: number;
   /** The ETag of the object, which identifies the parts. */
   readonly etag: string;
+  /** See `CopyOrigin.mayHide`. Present if the upload has a `hiddenSource`. */
+  readonly mayHide?: boolean;
 }
 
 /** The parts with numbers above `after`. A page is never empty unless it is the last. */

@@ -9,6 +9,7 @@ import type { Metadata } from '../core/copies.ts';
 import { type ObjectKey, objectKey, objectsOf } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { recordCodec } from '../record-codec.ts';
+import type { RecordedAccess } from '../sharing/arrivals.ts';
 
 export const PARTS = Buffer.from('e');
 export const ENDED_UPLOADS = Buffer.from('f');
@@ -29,6 +30,8 @@ export interface UploadSettings {
   readonly checksum?: { readonly algorithm: string; readonly isComposite: boolean };
   /** `ACCOUNT:USER`. */
   readonly initiator?: string;
+  /** Added by the copy of a part from hidden content: the readers that all such parts have in common. */
+  readonly hiddenSource?: RecordedAccess;
 }
 
 export interface UploadRecord {

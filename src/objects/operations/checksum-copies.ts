@@ -1,5 +1,5 @@
 /** Copies that compute a new checksum. They upload the source again, so the checksum is that of the stored bytes. */
-import type { Committed, Refused } from '../calls.ts';
+import type { Commit, Committed, Refused } from '../calls.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { metadataOfCopy } from '../core/copies.ts';
 import { MANIFEST_HEADER } from '../core/manifests.ts';
@@ -16,12 +16,12 @@ export interface Checksummer {
 }
 
 /**
- * Copies the whole source. Returns null, without changing anything, if a source that is also the target has changed.
+ * Copies the whole source. Returns null, without changing anything, if the source has changed and the copy must start again.
  */
 export async function copyWithChecksum(
   target: ObjectContext,
   source: StoredObject,
-  options: CopyOptions,
+  { origin, ...options }: CopyOptions & Pick<Commit, 'origin'>,
   { checksummer, isInPlace }: { checksummer: Checksummer; isInPlace: boolean },
 ): Promise<Refused | Committed | null> {
   const isMet = (conditions: Conditions) => evaluateConditions(conditions, source) === 'met';
@@ -41,13 +41,15 @@ export async function copyWithChecksum(
       conditions: isInPlace
         ? { match: [own.etag], unmodifiedSinceMs: exactTime(own.modifiedAtMs) }
         : options.conditions,
+      ...(origin && { origin }),
       body: read(),
       length: source.bytes,
       md5: undefined,
       checksum: () => checksummer.digest(),
     });
   } catch (error) {
-    if (isInPlace && error instanceof ObjectError && error.reason === 'unmet') return null;
+    const reason = error instanceof ObjectError ? error.reason : null;
+    if (reason === 'stale-source' || (isInPlace && reason === 'unmet')) return null;
     throw error;
   }
 }

@@ -13,6 +13,7 @@ import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { readingChange } from '../policy/policy.ts';
+import { protectSource } from './arrivals.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
 import { isVirtual, openOther } from './context.ts';
 import { allowsEffect, enforceEffect } from './effects.ts';
@@ -57,23 +58,29 @@ interface CopyEnds {
   readonly isMove?: boolean;
   /** Refuses the copy if a bucket policy could show the target to a client from which it hides the source. */
   readonly keepsPolicy?: boolean;
-  /** For a move within the account: carries the object's share and link, and keeps a hidden object hidden. */
-  readonly keepsAccess?: { readonly allowsExposure: boolean } | undefined;
+  /** For a move within the account: carries the object's share and link. */
+  readonly keepsAccess?: boolean;
+  /** What happens if hidden content would get a new reader. By default, a share hides the result where one can. */
+  readonly exposure?: 'allow' | 'refuse' | undefined;
   /** Gives the copy a new checksum. It is called for each attempt. Such a copy is whole, and is no move. */
   readonly createChecksum?: (() => Checksummer) | undefined;
 }
 
 type PinnedOptions = CopyOptions & Pick<CopyCommit, 'fromVersion' | 'fromUpload'>;
 
+/** The fields of a commit that describe its source. */
+type Transfer = Pick<Commit, 'moved' | 'origin'>;
+
 /**
  * One end is the resource of `context`. `describe` is called for each attempt, once both ends are authorized. The copy
  * of a large object is an ordinary object with its content, or with `asManifest` a manifest with the same segments.
- * A move also needs the right to write the source, which it removes in the step that commits the target.
+ * A move also needs the right to write the source, which it removes in the step that commits the target. It takes the
+ * content of a large object to another bucket, because the segments would stay behind.
  */
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: this function is older than the limit.
 export async function copyObject(
   context: ObjectContext,
-  { from, to, version, asManifest, isMove, keepsPolicy, keepsAccess, createChecksum }: CopyEnds,
+  { from, to, version, asManifest, isMove, keepsPolicy, keepsAccess, exposure, createChecksum }: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
   if (context.trace) context.trace.copy = { from: { ...from, version }, to };
@@ -81,11 +88,12 @@ export async function copyObject(
   if (context.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
   for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
     const opened = await openOther(context, 'read', from, version === undefined ? undefined : 's3:GetObjectVersion');
-    if (isMove) await checkMove(opened, to);
+    const keepsManifest = asManifest || (isMove && from.account === to.account && from.container === to.container);
+    if (isMove) await checkMove(opened, to, keepsManifest === true);
     // Without versioning, the `null` version is whichever is current.
     const isCurrent = version === undefined || (version === 'null' && opened.found.container?.versioning === undefined);
     const selected = isCurrent ? opened : await openVersion(opened, version);
-    const source = await (asManifest || isMove ? getOwnContent : getObject)(selected);
+    const source = await (keepsManifest ? getOwnContent : getObject)(selected);
     const pinned = !isCurrent && selected.found.object !== null && { fromVersion: numberOf(selected.found.object) };
     if (isVirtual(context.core, to)) throw new ObjectError('read-only');
     const target = to === context.resource ? context : await openOther(context, 'write', to);
@@ -97,12 +105,19 @@ export async function copyObject(
       ...(isInPlace ? described : withAllowedExpiry(target, described)),
       ...(pinned || authorizedUpload(selected)),
     };
-    const { record } = source;
-    const isRemoved = isMove && record !== undefined && !isSameKey(from, to);
-    const access = keepsAccess && { access: await accessKeeping(opened, target, keepsAccess.allowsExposure) };
+    const terms = { isOld: pinned !== false, object: described, refuses: exposure === 'refuse' };
+    // The index checks a move that carries its access at every feature level.
+    const isGuarded = !isInPlace && exposure !== 'allow' && !keepsAccess;
+    const origin = isGuarded ? await protectSource(selected, target, terms) : {};
+    const isRemoved = isMove && selected.found.object !== null && !isSameKey(from, to);
+    const access = keepsAccess && { access: accessKeeping(opened, target, exposure === 'allow') };
+    const removal = isRemoved && { moved: { ...from, ...access, ...revisionOf(selected.found.object!) } };
     const copied = createChecksum
-      ? await copyWithChecksum(target, source, options, { checksummer: createChecksum(), isInPlace })
-      : await copy(target, from, source, isRemoved ? withRemoval(options, { ...from, ...access }, record) : options);
+      ? await copyWithChecksum(target, source, { ...options, ...origin }, { checksummer: createChecksum(), isInPlace })
+      : await copy(target, from, source, isRemoved ? withManifest(options, source) : options, {
+          ...origin,
+          ...removal,
+        });
     if (copied !== null) return { ...unlessRefused(copied), source };
   }
   throw new AccountOverload('the source was replaced during each attempt to copy it', 'try again');
@@ -137,11 +152,11 @@ function checkSamePolicy({ resource: from, found: { policy } }: ObjectContext, t
   if (isElsewhere || addsAllow || losesDeny) throw new ObjectError('other-policy');
 }
 
-async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
+async function checkMove(source: ObjectContext, to: ObjectKey, keepsManifest: boolean): Promise<void> {
   enforceEffect(source, 'delete');
   const { found, resource } = source;
   // A manifest names segments in its own account.
-  if (found.object && isManifest(found.object) && resource.account !== to.account)
+  if (keepsManifest && found.object && isManifest(found.object) && resource.account !== to.account)
     throw new ObjectError('manifest-account');
   if (found.object?.slo) await new StaticReach(source, to).enforce(resource);
   const segments = parseDynamicManifest(found.object?.headers[MANIFEST_HEADER] ?? '');
@@ -149,11 +164,19 @@ async function checkMove(source: ObjectContext, to: ObjectKey): Promise<void> {
   if ((await openOther(source, 'write', to)).found.object?.size) throw new ObjectError('own-segment');
 }
 
-function withRemoval(options: CopyOptions, from: ObjectKey, { upload, modifiedAtMs, headers }: ObjectRecord) {
-  // A manifest stays one, also without its other metadata.
-  const manifest = headers[MANIFEST_HEADER];
-  const kept = manifest !== undefined && { headers: { [MANIFEST_HEADER]: manifest, ...options.headers } };
-  return { ...options, ...kept, moved: { ...from, upload, modifiedAtMs } };
+const revisionOf = ({ upload, modifiedAtMs }: ObjectRecord) => ({ upload, modifiedAtMs });
+
+/** A moved manifest stays one, also without its other metadata. */
+function withManifest(options: CopyOptions, { record, large }: StoredObject): CopyOptions {
+  const manifest = large === undefined ? record?.headers[MANIFEST_HEADER] : undefined;
+  return manifest === undefined
+    ? options
+    : { ...options, headers: { [MANIFEST_HEADER]: manifest, ...options.headers } };
+}
+
+/** Returns the manifest of a source that the index cannot copy or move as one record. */
+function manifestToCopy({ record, large }: StoredObject, { moved }: Transfer): ObjectRecord | undefined {
+  return large?.manifest.record ?? (record && isManifest(record) && moved === undefined ? record : undefined);
 }
 
 /** Returns null, without changing anything, if the source changed after it was read. The copy must then start again. */
@@ -161,7 +184,8 @@ async function copy(
   target: ObjectContext,
   from: ObjectKey,
   source: StoredObject,
-  { range, moved, ...options }: PinnedOptions & Pick<Commit, 'moved'>,
+  { range, ...options }: PinnedOptions,
+  transfer: Transfer,
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { index, data } = core;
@@ -171,10 +195,9 @@ async function copy(
   const { start, end } = range;
   const { bytes, etag, contentType, metadata, record } = source;
   const isWhole = end - start === bytes;
-  const common = { ...writerOf(target), ...(moved && { moved }) };
-  const own = source.large?.manifest.record ?? record;
-  if (own !== undefined && isManifest(own) && moved === undefined)
-    return copyLarge(target, from, source, { ...options, range, record: own });
+  const common = { ...writerOf(target), ...transfer };
+  const manifest = manifestToCopy(source, transfer);
+  if (manifest) return copyLarge(target, from, source, { ...options, range, record: manifest }, transfer);
   // Each account has its own piece lists.
   const foreign = isWhole && record?.list !== undefined && from.account !== to.account ? record : null;
   if (isWhole && record?.snapshot === null && foreign === null) {
@@ -201,7 +224,7 @@ async function copy(
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
   const commit = { ...to, ...metadataOfCopy(change, inherited), conditions, ...guard, ...common };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
-  if (moved?.account !== to.account) await checkQuota(target, end - start);
+  if (transfer.moved?.account !== to.account) await checkQuota(target, end - start);
   const snapshotId = isWhole ? source.snapshotId : undefined;
   let copied: Refused | Committed;
   if (snapshotId !== undefined)
@@ -248,6 +271,7 @@ async function copyLarge(
     fromVersion,
     ...options
   }: PinnedOptions & { range: ByteRange; record: ObjectRecord },
+  transfer: Transfer,
 ): Promise<Refused | Committed | null> {
   const { core, resource: to } = target;
   const { large } = source;
@@ -261,7 +285,7 @@ async function copyLarge(
   const metadata = metadataOfCopy({ ...options, headers: { [MANIFEST_HEADER]: manifest, ...options.headers } }, record);
   // A copy onto its own source must not undo a concurrent change.
   const unchanged = { match: [record.etag], unmodifiedSinceMs: exactTime(record.modifiedAtMs) };
-  const fields = { ...metadata, conditions: isInPlace ? unchanged : options.conditions };
+  const fields = { ...metadata, ...transfer, conditions: isInPlace ? unchanged : options.conditions };
   try {
     if (large === undefined && record.slo !== undefined) {
       const entries = await requestedEntriesOf(target, source);

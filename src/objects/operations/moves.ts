@@ -2,10 +2,12 @@
 import { MAX_NAME_BYTES } from '../core/records.ts';
 import { readingChange } from '../policy/policy.ts';
 import { forPrefix } from '../policy/prefixes.ts';
+import { findExposure, type NameAccess, sourcesAt } from '../sharing/arrivals.ts';
 import { type ListedPath, PATHS_AT_ONCE } from '../sharing/calls.ts';
-import { isExposedByBucket, isExposedByShare, type MoveEnd } from '../sharing/exposure.ts';
+import { escapesDeny } from '../sharing/exposure.ts';
 import type { AccessKeeping, Folder, FolderMove, SharingRights } from '../sharing/moves.ts';
 import { nearestShare } from '../sharing/paths.ts';
+import { accessOf } from './arrivals.ts';
 import type { ContainerContext } from './containers.ts';
 import { enforce, inspectOther, isAllowed, isOwner, type RequestContext } from './context.ts';
 import { allowsEffect, granting } from './effects.ts';
@@ -20,7 +22,7 @@ export const CHECKS_A_TURN = 25;
 type Exposure = 'share' | 'bucket' | null;
 
 export interface NamedContext extends ObjectContext {
-  readonly end: MoveEnd;
+  readonly end: NameAccess;
   /** The name has an object, and a share or link of its own. */
   readonly hasSharedObject: boolean;
 }
@@ -36,11 +38,7 @@ export const policyChange = (source: ObjectContext, target: ObjectContext) =>
     { ...target.resource, policy: target.found.policy },
   );
 
-export async function accessKeeping(
-  source: ObjectContext,
-  target: ObjectContext,
-  allowsExposure: boolean,
-): Promise<AccessKeeping> {
+export function accessKeeping(source: ObjectContext, target: ObjectContext, allowsExposure: boolean): AccessKeeping {
   return { ...policyChange(source, target), rights: isOwner(target) ? rightsAt(target) : null, allowsExposure };
 }
 
@@ -76,13 +74,11 @@ export async function findExposures(
   const isLocal = container === context.resource.container;
   const sources = await openNames(context);
   const targets = isLocal ? sources : await openNames(await inspectOther(context, { ...context.resource, container }));
-  const headersOf = ({ found }: RequestContext) => found.container?.headers ?? {};
   const exposureOf = (from: string, to: string): Exposure => {
     const [source, target] = [sources(from), targets(to)];
     if (!isAllowed(source, 'read') || !isAllowed(target, 'write')) return null;
-    if (isExposedByBucket(source.end, [headersOf(source), headersOf(target)], policyChange(source, target)))
-      return 'bucket';
-    return isExposedByShare(source.end, target.end) ? 'share' : null;
+    if (escapesDeny(source.end, policyChange(source, target))) return 'bucket';
+    return findExposure(sourcesAt(source.end, target.end), target.end)?.cause ?? null;
   };
   const exposures: Exposure[] = [];
   for (const [from, to] of renames)
@@ -116,7 +112,7 @@ export async function openNames(context: ContainerContext) {
       permission: undefined,
       resource,
       found: { ...context.found, sharing },
-      end: { ...resource, find },
+      end: accessOf({ ...context, resource }, find),
       hasSharedObject: Boolean(find(name)?.object),
     };
   };

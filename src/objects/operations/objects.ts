@@ -46,7 +46,7 @@ export async function getObject(context: ObjectContext): Promise<StoredObject> {
   return own.record !== undefined && isManifest(own.record) ? openLargeObject(context, own.record) : own;
 }
 
-export interface Upload extends Metadata, Pick<ObjectRecord, 'slo'> {
+export interface Upload extends Metadata, Pick<ObjectRecord, 'slo'>, Pick<Commit, 'moved' | 'origin'> {
   readonly body: AsyncIterable<Uint8Array> | undefined;
   /** Null if the client has not declared it. */
   readonly length: number | null;

@@ -1,21 +1,11 @@
-/** Decides whether a new name would open an object to readers from whom a share hides it. See ADR 57. */
+/** The entries with which a move reserves the new path of a share, and keeps its old path closed. See ADR 57. */
 import { hash } from 'node:crypto';
 import { aclOf } from '../core/headers.ts';
 import type { Headers } from '../core/records.ts';
-import { admitsUsers, EVERY_USER, type Grant, isReservation, NO_GRANT, RESERVED } from './grants.ts';
+import { admitsUsers, type Grant, isReservation, NO_GRANT, RESERVED } from './grants.ts';
 import { nearestShare, type SharedPath } from './paths.ts';
-import {
-  accessIn,
-  addsReaders,
-  describeReaders,
-  describesHidden,
-  findNewReaders,
-  isHidden,
-  type Location,
-  linkedPathsAt,
-} from './readers.ts';
+import { accessIn, addsReaders, isHidden, type Location, linkedPathsAt } from './readers.ts';
 
-const OPEN: Grant = { access: 'read', text: EVERY_USER, audience: EVERY_USER };
 /**
  * Stays at the old path of a moved or deleted share. Unlike a user's own `.none`, it yields to a share that moves or
  * returns there.
@@ -62,13 +52,13 @@ export function remainderOf(end: MoveEnd, grants: readonly Grant[]): Grant[] {
 /** Returns the path of `other` for which `path` is reserved, if the two names correspond below them. */
 export function originOf(end: MoveEnd, path: string, other: MoveEnd): string | null {
   const [rest, reserved] = [end.name.slice(path.length), end.find(path)];
-  if (!reserved?.grants.some(isReservation) || !other.name.endsWith(rest)) return null;
+  if (!reserved?.grants.some(isReservation) || end.account !== other.account || !other.name.endsWith(rest)) return null;
   const origin = other.name.slice(0, other.name.length - rest.length);
   return hasGrant(reserved, reservationFor(other.container, origin)) ? origin : null;
 }
 
 /** Returns the end as it will be when the shares of `other` have arrived. `unknown` stands for those of other moves. */
-function settled(end: MoveEnd, other: MoveEnd, unknown: Grant): MoveEnd {
+export function settled<End extends MoveEnd>(end: End, other: MoveEnd, unknown: Grant): End {
   const find = (name: string) => {
     const path = end.find(name);
     if (!path?.grants.some(isReservation)) return path;
@@ -86,13 +76,9 @@ export function withArrival(present: SharedPath, { grants, link, isFolder }: Sha
   return { ...present, grants, link: link || present.link, isFolder };
 }
 
-/** Whether a share or a link at `to` would expose the object. A nearer share can prevent that. */
-export function isExposedByShare(from: MoveEnd, to: MoveEnd): boolean {
-  const [source, target] = [settled(from, to, NO_GRANT), settled(to, from, OPEN)];
-  const had = describeReaders(source);
-  if (!describesHidden(had)) return false;
-  return findNewReaders({ to: target, had }).some(({ grant }) => grant === null || admitsUsers(grant));
-}
+/** Whether a move would carry shares or links out of the reach of a Deny that limits them. */
+export const escapesDeny = (from: MoveEnd, { losesDeny }: PolicyChange): boolean =>
+  losesDeny && (grantsAt(from).some(admitsUsers) || linkedPathsAt(from).length > 0);
 
 /** Whether an ACL or a policy would expose the object. No share can prevent that. */
 export function isExposedByBucket(from: MoveEnd, [before, after]: readonly [Headers, Headers], policy: PolicyChange) {

@@ -1,10 +1,9 @@
 /**
- * Decides whether a name gives a file a new reader. Uploads, copies, moves, restores and new folders all depend on
- * `findNewReaders`. See ADR 66.
+ * Decides whether a share hides a file, and records its share entries and links in the form that delete markers store.
  *
- * A reader is an entry of the share that decides for a name, or a link that reaches the name. A file is hidden if that
- * share excludes a reader of a folder above it, or admits no user of another account. A reader is new unless the file
- * has it already, or the user has seen it as a reader of the destination. A hidden file never takes the latter.
+ * A file is hidden if the share that decides for its name excludes an entry or a link of a folder above it, or admits no
+ * user of another account. An entry or link is new unless the file has it already, or the user has seen it at the
+ * destination. A hidden file never takes the latter. See ADR 66.
  */
 import { hash } from 'node:crypto';
 import { accessOf, admitsUsers, EVERY_USER, type Grant, isReservation } from './grants.ts';
@@ -41,18 +40,28 @@ interface Arrival {
 
 export function findNewReaders({ to, had = '', shown }: Arrival): PathReader[] {
   const known = shown === undefined || describesHidden(had) ? had : `${had},${describeReaders(shown)}`;
-  // A group counts by its name, because its members can change.
-  const coveringIds = ({ id, grant }: PathReader) => (grant === null ? [id] : [id, id.split(':')[0]!, EVERY_USER]);
   // A reservation stands for the share that is about to arrive.
   return entriesAt(to)
     .filter(({ grant }) => grant === null || admitsUsers(grant) || isReservation(grant))
-    .filter((reader) => !coveringIds(reader).some((id) => known.includes(digestOf(id))));
+    .filter((reader) => !isRecorded(known, { id: reader.id, isLink: reader.grant === null }));
 }
+
+/** `readers` is a result of `describeReaders`. A group counts by its name, because its members can change. */
+export const isRecorded = (readers: string, { id, isLink }: { id: string; isLink: boolean }): boolean =>
+  readers.includes(digestOf(id)) || (!isLink && readers.includes(digestOf(EVERY_USER)));
 
 /** Returns the empty text for a name without a share or link. Digests keep tokens out of plain backups. */
 export function describeReaders(location: Location): string {
   const digests = entriesAt(location).map(({ id }) => digestOf(id));
   return digests.length === 0 || isHidden(location) ? digests.join() : NOT_HIDDEN + digests.join();
+}
+
+/** Returns the description of the readers that both descriptions have. */
+export function commonReaders(one: string, other: string): string {
+  const digestsOf = (readers: string) => readers.replace(NOT_HIDDEN, '').split(',');
+  return digestsOf(one)
+    .filter((digest) => digestsOf(other).includes(digest))
+    .join();
 }
 
 export const describesHidden = (readers: string): boolean => readers !== '' && !readers.startsWith(NOT_HIDDEN);
@@ -69,8 +78,8 @@ export function isHidden(location: Location): boolean {
     .some((path) => addsReaders(path.grants, share.grants) || (isFolderLink(path.link) && !linked.includes(path.name)));
 }
 
-export const accessIn = (grants: readonly Grant[], audience: string) =>
-  accessOf(grants, [audience, audience.split(':')[0]!, EVERY_USER]);
+/** An account means its admins, so it does not cover an entry for one of its users, who may be a member. */
+export const accessIn = (grants: readonly Grant[], audience: string) => accessOf(grants, [audience, EVERY_USER]);
 
 export const addsReaders = (grants: readonly Grant[], to: readonly Grant[]): boolean =>
   grants.some((grant) => admitsUsers(grant) && accessIn(to, grant.audience) === null);

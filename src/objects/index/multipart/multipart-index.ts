@@ -23,7 +23,10 @@ import { enforceAccountQuota, enforceContainerQuota } from '../quotas.ts';
 import { readAccount } from '../replace-object.ts';
 import { refusal } from '../results.ts';
 import { entryPages } from '../scans.ts';
+import { sourceKeysOf } from '../sharing/arrivals.ts';
+import { traceFile } from '../sharing/file-traces.ts';
 import type { Step } from '../step.ts';
+import { recordSource } from './hidden-parts.ts';
 import { checkCompletion, countUploads, endUpload, readCompleted, UploadsRemain, uploadKeys } from './upload-steps.ts';
 
 const NO_METADATA = { snapshot: null, contentType: '', headers: {}, deleteAt: null };
@@ -66,18 +69,23 @@ export class MultipartIndex {
     });
   }
 
-  commitPart(request: Request<'commitPart'>, attempt: Attempt | null): ReturnType<MultipartCalls['commitPart']> {
+  async commitPart(request: Request<'commitPart'>, attempt: Attempt | null): ReturnType<MultipartCalls['commitPart']> {
     const { steps, commits, lists, clock } = this.service;
-    const { account, container, number, pieces, list, upload, etag, checksum } = request;
+    const { account, container, number, pieces, list, upload, etag, checksum, origin } = request;
     assert(number >= 1 && number <= MULTIPART_LIMITS.parts, 'a part number is within its limit');
     const key = partKey(request, number);
     const contentKeys = list === undefined ? newPieceKeys(account, pieces) : [listKey(list)];
-    return steps.run(attempt, [...uploadKeys(request), key, ...contentKeys], (step) => {
+    const keys = [...uploadKeys(request), key, ...contentKeys, ...(origin ? sourceKeysOf(origin) : [])];
+    const { table } = this.service.options;
+    const trace = origin?.version === undefined ? null : await traceFile(table, origin, origin.version);
+    return steps.run(attempt, keys, (step) => {
       const record = uploadOf(step.get(uploadKey(request)));
       if (record === null) return refusal('no-upload');
       if (!step.isOpen(request.generation)) return refusal('closed');
       const content = commits.acceptContent(step, request);
       if ('refused' in content) return content;
+      const settings = origin ? recordSource(step, clock, request, record.settings, origin, trace) : record.settings;
+      if ('refused' in settings) return settings;
       const before = objectOf(step.get(key));
       const modifiedAtMs = clock.wallMs();
       step.grow(request.isCopy ? 0 : content.size);
@@ -91,7 +99,8 @@ export class MultipartIndex {
       const bytes = content.size - (before?.size ?? 0);
       const revision = record.revision + (before === null ? 0 : 1);
       const metadata = record.metadataBytes !== undefined && { metadataBytes: record.metadataBytes + addedBytes };
-      const after = { ...record, ...metadata, bytes: record.bytes + bytes, revision, touchedAtMs: modifiedAtMs };
+      const totals = { ...metadata, bytes: record.bytes + bytes, revision, touchedAtMs: modifiedAtMs };
+      const after = { ...record, ...totals, settings };
       step.put(uploadEntry(uploadKey(request), after));
       countUploads(step, clock, request, record, after);
       this.enforceQuotas(step, { account, container });

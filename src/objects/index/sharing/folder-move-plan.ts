@@ -7,8 +7,8 @@
  * alone, so a repeated move continues an interrupted one.
  *
  * 1. Each shared path of the source is checked, and sorted into one of the `PathGroups`.
- * 2. The new path of each carried share is reserved. Other objects or another share at that path refuse the move. A
- *    path that has an equal share already needs no reservation.
+ * 2. The new path of each carried share is reserved. Other objects or another share at that path refuse the move,
+ *    unless the carried share only hides. A path that has an equal share already needs no reservation.
  * 3. Each share and link is carried to its new path in one step, and what is left over is cleared. `begin` only
  *    simulates this step, to check the limit of shared paths.
  *
@@ -17,15 +17,18 @@
  * old path keeps a blocking entry if a share or link above it would otherwise open its old versions and late uploads.
  */
 import { MAX_NAME_BYTES } from '../../core/records.ts';
+import { findExposure, type NameAccess, sourcesAt } from '../../sharing/arrivals.ts';
 import { isLive } from '../../sharing/ended.ts';
 import * as exposure from '../../sharing/exposure.ts';
-import { isReservation, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
+import { admitsUsers, isReservation, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
 import { isMovingLink, setMoving } from '../../sharing/links.ts';
 import { type Folder, type FolderMove, type FolderRefusal, isWithinRights } from '../../sharing/moves.ts';
 import { isTooDeep, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import type { BucketAccess } from '../../sharing/reader-list.ts';
 import { unshared } from './object-moves.ts';
 
 export interface FolderState extends Folder {
+  readonly access: Omit<BucketAccess, 'find'>;
   /** The container's paths, in key order. The plan changes them. Two folders of one container must share the map. */
   readonly paths: Map<string, SharedPath>;
   hasFile(name: string): Promise<boolean>;
@@ -125,11 +128,23 @@ export class FolderMovePlan {
   private async planReservations({ carried, leftovers }: PathGroups): Promise<FolderRefusal | null> {
     await this.coverInherited(carried);
     for (const path of leftovers) if (this.isReturning(path)) await this.resumeLink(path);
-    for (const path of carried) {
+    for (const path of [...carried]) {
       const refused = await this.reserve(path);
-      if (refused !== null) return { refused, path: path.name };
+      if (refused === null) continue;
+      if (refused === 'sharing-limit' || !this.mayStay(path)) return { refused, path: path.name };
+      leftovers.push(...carried.splice(carried.indexOf(path), 1));
     }
     return null;
+  }
+
+  /** A share that only hides need not follow its objects into a merge, because the step of each object hides it. */
+  private mayStay({ name, grants, link }: SharedPath): boolean {
+    return link === '' && !grants.some(admitsUsers) && !this.isReserved(name) && !this.isBackInSource(name);
+  }
+
+  private isBackInSource(source: string): boolean {
+    const { from, to } = this;
+    return contains(from, to.container, this.targetOf(source)) && !contains(from, to.container, to.name);
   }
 
   private async planArrivals({ carried, files, leftovers }: PathGroups): Promise<void> {
@@ -160,7 +175,8 @@ export class FolderMovePlan {
     if (move.phase !== 'begin' || move.allowsExposure || from.name === '' || to.name === '') return;
     if (carried.some(({ name, grants }) => name.length <= prefixOf(from).length && grants.length > 0)) return;
     if ([to.name, prefixOf(to)].flatMap((name) => to.paths.get(name) ?? []).some(isLive) || isTooDeep(to.name)) return;
-    if (!exposure.isExposedByShare(this.endAt(from, prefixOf(from)), this.endAt(to, prefixOf(to)))) return;
+    const [source, target] = [this.endAt(from, prefixOf(from)), this.endAt(to, prefixOf(to))];
+    if (findExposure(sourcesAt(source, target), target) === null) return;
     if (!(await from.hasContent(from.name)) || (await this.isOccupied(to.name))) return;
     this.changes.push([write(to, { ...to.paths.get(to.name), ...unshared(to.name, true), grants: [NO_GRANT] })]);
   }
@@ -168,8 +184,7 @@ export class FolderMovePlan {
   private async reserve(path: SharedPath): Promise<FolderRefusal['refused'] | null> {
     const { from, to } = this;
     const name = this.targetOf(path.name);
-    const isBackInSource = contains(from, to.container, name) && !contains(from, to.container, to.name);
-    if (name === '' || isBackInSource) return 'move-conflict';
+    if (name === '' || this.isBackInSource(path.name)) return 'move-conflict';
     if (isTooDeep(name) || Buffer.byteLength(name) > MAX_NAME_BYTES) return 'sharing-limit';
     const present = to.paths.get(name) ?? unshared(name, true);
     const isReserved = this.isReserved(path.name);
@@ -246,8 +261,8 @@ export class FolderMovePlan {
     return translate(name, this.from, this.to);
   }
 
-  private endAt({ container, paths }: FolderState, name: string): exposure.MoveEnd {
-    return { account: this.move.account, container, name, find: (path) => paths.get(path) };
+  private endAt({ access, paths }: FolderState, name: string): NameAccess {
+    return { ...access, name, find: (path) => paths.get(path) };
   }
 }
 

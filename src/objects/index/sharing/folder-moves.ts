@@ -1,7 +1,8 @@
 /** Performs a limited part of a `FolderMovePlan`. A change of any share in either container ends the plan. */
 import { batchesOf, type Clock } from '../../../base/index.ts';
 import type { Table, TableEntry } from '../../../mapper/index.ts';
-import { audienceKey, containerKey, objectKey } from '../../core/keys.ts';
+import { accountOf } from '../../codec.ts';
+import { accountKey, audienceKey, containerKey, objectKey } from '../../core/keys.ts';
 import { objectOf } from '../../object-codec.ts';
 import { admitsUsers } from '../../sharing/grants.ts';
 import type { Folder, FolderMove, FolderProgress, FolderRefusal } from '../../sharing/moves.ts';
@@ -63,10 +64,15 @@ export async function moveShares(parts: IndexParts, move: FolderMove): Promise<F
   return { isDone: paths === plan.changes.length, paths };
 }
 
-async function readFolder({ table, queries }: IndexParts, account: string, folder: Folder): Promise<FolderState> {
+async function readFolder(parts: IndexParts, account: string, folder: Folder): Promise<FolderState> {
+  const { table, queries, clock } = parts;
   const place = { account, container: folder.container };
+  const accountHeaders = accountOf(await table.get(accountKey(account)))?.headers ?? {};
+  // No share can exclude the readers of ACLs and policies, so only the step of each object considers them.
+  const bucket = { containerHeaders: {}, policy: undefined, hasAdminShares: true };
   return {
     ...folder,
+    access: { ...place, ...bucket, accountHeaders, wallMs: clock.wallMs() },
     paths: new Map((await queries.pathsOf(place)).map((path) => [path.name, path])),
     hasFile: async (name) => isFile(name, objectOf(await table.get(objectKey({ ...place, name })))),
     exists: async (name) =>

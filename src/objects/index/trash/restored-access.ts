@@ -8,6 +8,7 @@ import { accountOf } from '../../codec.ts';
 import { accountKey, linkKey, type ObjectKey, objectKey } from '../../core/keys.ts';
 import type { DeletionFields, ObjectRecord } from '../../core/records.ts';
 import { numberOf } from '../../core/versions.ts';
+import { findExposure } from '../../sharing/arrivals.ts';
 import { withEnded, withoutEnded } from '../../sharing/ended.ts';
 import { ownGrants, remainderOf } from '../../sharing/exposure.ts';
 import { admitsUsers, isReservation, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
@@ -18,7 +19,9 @@ import { describesHidden, findNewReaders } from '../../sharing/readers.ts';
 import { sharedPathOf, tallyKey, tallyOf } from '../../sharing/records.ts';
 import type { RestoredAccess, RestoreTerms } from '../../trash/calls.ts';
 import { claimBucket } from '../buckets/bucket-steps.ts';
+import { accessAt, sourcesOfTrace } from '../sharing/arrivals.ts';
 import { isFileEntry } from '../sharing/emptied-folders.ts';
+import type { FileTrace } from '../sharing/file-traces.ts';
 import { storePath } from '../sharing/share-steps.ts';
 import type { Step } from '../step.ts';
 import { locationIn, lostShare, shareKeysOf } from './markers.ts';
@@ -30,13 +33,14 @@ interface Return {
   link: boolean;
 }
 
-/** `key` is the name that the object is about to get. */
+/** `key` is the name that the object is about to get, and `trace` says what has become of its file. */
 export function restoreAccess(
   step: Step,
   clock: Clock,
   key: ObjectKey,
   marker: ObjectRecord,
   terms: RestoreTerms,
+  trace?: FileTrace,
 ): RestoredAccess {
   const keys = shareKeysOf(key);
   step.need(keys);
@@ -44,7 +48,9 @@ export function restoreAccess(
   const returns = paths.map((path) => findReturn(step, key, path, numberOf(marker), terms));
   const after = withoutNewReaders(key, marker, returns);
   const [newReader] = findNewReaders({ to: locationIn(key, after), had: marker.readers });
-  const exposedBy = terms.keepsAccess ? (newReader?.path ?? null) : lostShare(key, marker, after);
+  const exposedBy =
+    (terms.keepsAccess ? newReader?.path : lostShare(key, marker, after)) ??
+    (trace ? findLaterHiding(step, clock, key, after, trace) : null);
   if (exposedBy !== null && !terms.mayExpose) return { exposedBy };
   let returned = 0;
   for (const [index, { path, grants, link }] of returns.entries()) {
@@ -59,6 +65,16 @@ export function restoreAccess(
   if (terms.keepsAccess && terms.rights !== undefined && newReader === undefined)
     hideAgain(step, clock, key, marker, paths);
   return { returned, isWidened: newReader !== undefined };
+}
+
+/** Returns the path that would open a version whose file has been hidden under a later name. */
+function findLaterHiding(step: Step, clock: Clock, key: ObjectKey, paths: readonly SharedPath[], trace: FileTrace) {
+  const sources = sourcesOfTrace(step, clock, trace, key);
+  // The file has just moved again, and may be hidden there.
+  if (sources === null) return trace.key.name;
+  if (sources.length === 0) return null;
+  const exposure = findExposure(sources, { ...accessAt(step, clock, key), find: locationIn(key, paths).find });
+  return exposure && (exposure.path || key.name);
 }
 
 /**

@@ -6,7 +6,7 @@ import type { ObjectRecord } from '../../core/records.ts';
 import type { ListedPart } from '../../multipart/calls.ts';
 import { multipartTag, piecesOfParts, readParts } from '../../multipart/completion.ts';
 import { type CompletedUpload, MULTIPART_LIMITS, type UploadSettings } from '../../multipart/records.ts';
-import { confirmAuthorized } from '../context.ts';
+import { confirmAuthorized, isOwner } from '../context.ts';
 import {
   checkTarget,
   commitUnderPolicy,
@@ -74,7 +74,8 @@ async function complete(upload: OpenUpload, completion: CompletionRequest): Prom
   };
   checkTarget(context, fields);
   const digests = { etag: multipartTag(parts), ...(checksum && { checksum }) };
-  const multipart = { partCount: parts.length, completes: { id: key.id, revision, etag: digests.etag } };
+  const hiding = settings.hiddenSource && { mayHide: isOwner(context) };
+  const multipart = { partCount: parts.length, completes: { id: key.id, revision, etag: digests.etag, ...hiding } };
   const result = await data.assemble<Committed>(
     key.account,
     piecesOfParts(index, data.reader, key, parts),

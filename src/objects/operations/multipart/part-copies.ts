@@ -9,7 +9,9 @@ import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import { numberOf, type VersionId } from '../../core/versions.ts';
 import type { StoredObject } from '../../data/stored-object.ts';
+import type { PartCommit } from '../../multipart/calls.ts';
 import { versionKey } from '../../version-codec.ts';
+import { protectSource } from '../arrivals.ts';
 import { confirmAuthorized, openOther } from '../context.ts';
 import { getObject, targetOf } from '../objects.ts';
 import { pacedChunks } from '../pacing.ts';
@@ -59,7 +61,9 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
   const isOld = record !== null && record.upload !== opened.found.object?.upload;
   const ranges = rangesOf(source, isOld ? versionKey(from, numberOf(record)) : objectKey(from), range);
   const pieces = await wholePieces(upload.context.core.index, ranges, length);
-  const shared = pieces && (await sharePart(upload, number, await digestsOf(upload, copy, source, range), pieces));
+  const origin = await protectSource(selected, upload.context, { isOld, object: upload.settings.metadata });
+  const described = async () => ({ ...(await digestsOf(upload, copy, source, range)), ...origin });
+  const shared = pieces && (await sharePart(upload, number, await described(), pieces));
   // If the source has been replaced meanwhile, its tombstone still has the data.
   if (shared !== null && !('refused' in shared && shared.refused === 'stale-source'))
     return { ...unlessRefused<StoredPart>(shared), source };
@@ -70,7 +74,7 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
       yield chunk;
     }
   }
-  const part = { number, body: body(), length, md5: undefined, checksum: () => checksum?.digest() };
+  const part = { number, body: body(), length, md5: undefined, checksum: () => checksum?.digest(), ...origin };
   return { ...(await putPart(upload, part)), source };
 }
 
@@ -126,7 +130,7 @@ async function digestsOf(upload: OpenUpload, copy: PartCopy, source: StoredObjec
 async function sharePart(
   { context, key }: OpenUpload,
   number: number,
-  digests: Digests,
+  { origin, ...digests }: Digests & Pick<PartCommit, 'origin'>,
   pieces: readonly NewPiece[],
 ): Promise<StoredPart | Refused> {
   const { data, index } = context.core;
@@ -134,7 +138,8 @@ async function sharePart(
   const result = await data.assemble<{ readonly modifiedAtMs: number }>(
     key.account,
     pieces,
-    (assembled) => index.commitPart({ ...key, ...assembled, ...digests, number, isCopy: true }),
+    (assembled) =>
+      index.commitPart({ ...key, ...assembled, ...digests, ...(origin && { origin }), number, isCopy: true }),
     targetOf(context),
   );
   return 'refused' in result ? result : { ...result, ...digests };

@@ -13,6 +13,7 @@ import {
   type UploadSettings,
   uploadCharge,
 } from '../../multipart/records.ts';
+import type { CopyOrigin } from '../../sharing/moves.ts';
 import type { ContainerContext } from '../containers.ts';
 import { enforce, enforceListing, isVirtual, whileAuthorized } from '../context.ts';
 import { checkTarget, type ObjectContext, targetOf, writerOf } from '../objects.ts';
@@ -32,7 +33,10 @@ export interface OpenUpload extends UploadRecord {
 export type StoredPart = Pick<ListedPart, 'etag' | 'checksum' | 'modifiedAtMs'>;
 
 /** Returns the id of the new upload. */
-export async function createUpload(context: ObjectContext, settings: Omit<UploadSettings, 'initiator'>) {
+export async function createUpload(
+  context: ObjectContext,
+  settings: Omit<UploadSettings, 'initiator' | 'hiddenSource'>,
+) {
   const { core, resource } = context;
   checkTarget(context, { ...settings.metadata, conditions: {} });
   await checkQuota(context, 0);
@@ -72,11 +76,12 @@ export interface PartUpload {
   readonly md5: string | undefined;
   /** Called after the end of the body. */
   readonly checksum: () => ObjectRecord['checksum'];
+  readonly origin?: CopyOrigin;
 }
 
 export async function putPart(
   upload: OpenUpload,
-  { number, body, length, md5, ...part }: PartUpload,
+  { number, body, length, md5, checksum: checksumOf, ...copied }: PartUpload,
 ): Promise<StoredPart> {
   const { context, key } = upload;
   const { data, index } = context.core;
@@ -89,9 +94,9 @@ export async function putPart(
       const { size, etag } = written;
       if (size > MULTIPART_LIMITS.maxPartBytes) throw new ObjectError('too-large');
       if (md5 !== undefined && md5 !== etag) throw new ObjectError('md5-mismatch');
-      const checksum = part.checksum();
+      const checksum = checksumOf();
       const digests = { etag, ...(checksum && { checksum }) };
-      const committed = await index.commitPart({ ...key, ...written, ...digests, number });
+      const committed = await index.commitPart({ ...key, ...written, ...digests, ...copied, number });
       return 'refused' in committed ? committed : { ...committed, ...digests };
     },
     targetOf(context),
