@@ -1,6 +1,6 @@
 /** Finds the renames that would open an object to readers from whom a share hides it. */
 import { ArchipelagoError, plural } from '../base/portable.ts';
-import type { Container } from './container.ts';
+import type { Container, Headers } from './container.ts';
 import { listPages, utf8 } from './protocol.ts';
 import { expectStatus, headerOf, jsonOf, unexpectedResponse } from './responses.ts';
 import { type Phrase, phrase } from './wording.ts';
@@ -9,6 +9,9 @@ import { type Phrase, phrase } from './wording.ts';
 const RENAMES_A_REQUEST = 500;
 const BYTES_A_REQUEST = 48_000;
 const MAX_NAMED = 20;
+
+/** Confirms that a copy or a move may open a hidden object to more readers. */
+export const EXPOSING: Headers = { 'x-allow-exposure': 'true' };
 
 export type Rename = readonly [from: string, to: string];
 

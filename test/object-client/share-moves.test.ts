@@ -37,7 +37,7 @@ it('leaves at the old name only a share that hides, which yields to a move back'
   await mv('box/n/private', 'box/n/2026');
   await mv('box/n/2026', 'box/n/private');
   await mv('box/n/diary', 'box/n/journal');
-  for (const late of ['box/n/2026/late', 'box/n/diary']) await put(late);
+  await put('box/n/2026/late');
   await mv('box/n', 'box/notes');
   expect(await access()).toEqual(before);
 });

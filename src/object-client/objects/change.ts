@@ -1,10 +1,9 @@
 /** `objects cp`, `mv` and `rm`. No content passes through the client. */
 import { ArchipelagoError, batchesOf, forEachBounded } from '../../base/portable.ts';
-import { Container, type Headers, type RemoteObject, type Revision } from '../container.ts';
-import { Failures, ignoreCodes } from '../failures.ts';
+import { Container, type Headers, type RemoteObject } from '../container.ts';
+import { Failures } from '../failures.ts';
 import { type ObjectLocation, prefixOf } from '../location.ts';
 import type { Session } from '../protocol.ts';
-import { HIDING } from '../readers.ts';
 import { amendError, GatewayError, partsOf } from '../responses.ts';
 import { withoutSegments } from '../segments.ts';
 import { cliOnly, phrase } from '../wording.ts';
@@ -12,10 +11,13 @@ import { type ArrivalOptions, prepareArrivals } from './arrivals.ts';
 import { withSharesOf } from './deleted-shares.ts';
 import { deletionHeaders, newDeletionId } from './deletions.ts';
 import { missingError } from './list.ts';
+import { ReplacementGuard, type ReplacementOptions } from './replacements.ts';
 import { type MoveOptions, ShareMove } from './share-move.ts';
 
 const PARALLEL_REQUESTS = 16;
 const DELETED_AT_ONCE = 500;
+/** Swift's copies inherit the expiry time of their source. */
+const LASTING: Headers = { 'x-remove-delete-at': 'true' };
 
 export interface ChangeOptions {
   readonly isRecursive?: boolean;
@@ -23,14 +25,9 @@ export interface ChangeOptions {
   onProgress?(done: number, total: number): void;
 }
 
-interface CopyOptions extends ChangeOptions, MoveOptions, ArrivalOptions {
-  /** Fails with `exists` instead of replacing a file. Folders still merge. */
-  readonly keepsExisting?: boolean;
-  /** The exceptions to `keepsExisting`: each of these files may be replaced while it has this revision. */
-  readonly replaces?: Revisions | undefined;
-}
+interface CopyOptions extends ChangeOptions, MoveOptions, ArrivalOptions, ReplacementOptions {}
 
-export type Revisions = ReadonlyMap<string, Revision>;
+export type { Revisions } from './replacements.ts';
 
 export interface RemoveOptions extends ChangeOptions {
   /** Also ends the shares that would outlive the deleted objects. */
@@ -58,7 +55,7 @@ export async function copyObjects(
   to: ObjectLocation,
   options: CopyOptions,
 ): Promise<number> {
-  const { versionId, isMove = false, replaces } = options;
+  const { versionId, isMove = false } = options;
   const source = new Container(session, from.account, from.container);
   const target = new Container(session, to.account, to.container);
   const shares =
@@ -91,13 +88,12 @@ export async function copyObjects(
   const markers = new Set(selection.below.filter((each) => each.isFolderMarker).map((each) => each.name));
   const renames = [...targets].filter(([, newName]) => newName !== '');
   const isMarker = (name: string) => markers.has(name) || (name === from.name && found.own === 'folder');
-  const guarded = new Set(
-    options.keepsExisting ? renames.flatMap(([name, newName]) => (isMarker(name) ? [] : newName)) : [],
-  );
-  // The gateway decides for each file. This check only avoids a half-moved folder.
-  if (guarded.size > 0 && selection.below.length > 0) await refuseExisting(target, to, guarded, replaces);
+  const guard = new ReplacementGuard(source, target, options);
+  const isGuarded = await guard.applies(!to.isFolder && selection.below.length === 0);
+  const files = renames.filter(([name]) => !isMarker(name));
+  if (isGuarded && selection.below.length > 0) await guard.refuseExisting(prefixOf(to), files);
   const roots = { from: { container: source, name: from.name }, to: { container: target, name: to.name } };
-  const hidden = await prepareArrivals({ ...roots, renames, isMarker }, options);
+  const accessHeaders = await prepareArrivals({ ...roots, renames, isMarker }, options);
   await shares?.begin(renames, from.isFolder || found.own === 'folder' || found.below.length > 0);
   const count = await forEachName(selection.names, isMove ? 'moved' : 'copied', options, async (name) => {
     const newName = targets.get(name)!;
@@ -106,33 +102,14 @@ export async function copyObjects(
     for (const each of markers.has(name) ? new Set([newName, newName.replace(/(.)\/$/s, '$1')]) : [])
       if ((await target.probe(each)) === 'object' && each !== targets.get(name.slice(0, -1)))
         throw notFolderError(target, each);
-    const access = { ...shares?.headers, ...(hidden.has(newName) && HIDING) };
+    const headers = { ...(isMove ? shares?.headers : LASTING), ...accessHeaders(newName) };
     const copy = (conditions: Headers) =>
-      target.copy({ container: source, name, versionId, isMove }, newName, { ...access, ...conditions });
-    if (!guarded.has(newName)) await copy({});
-    else if (!(await copyGuarded(copy, replaces?.get(newName)))) throw existsError(target, newName, replaces);
+      target.copy({ container: source, name, versionId, isMove }, newName, { ...headers, ...conditions });
+    await (isGuarded && !isMarker(name) ? guard.transfer([name, newName], copy) : copy({}));
   }).catch((error) => Promise.reject(shares?.hasBegun ? unfinishedError(error) : error));
   if (shares?.hasBegun) await shares.finish();
   await shares?.reportLostTrash();
   return count;
-}
-
-/** Returns false if the target exists, and is not the `replaced` revision. */
-async function copyGuarded(copy: (conditions: Headers) => Promise<void>, replaced?: Revision): Promise<boolean> {
-  const attempt = (conditions: Headers) =>
-    copy(conditions).then(
-      () => true,
-      (error) => (error instanceof GatewayError && error.status === 412 ? false : Promise.reject(error)),
-    );
-  // The ETag alone would miss a change of metadata, and the time alone the return of an older version.
-  const isReplaced =
-    replaced !== undefined &&
-    (await attempt({
-      'x-if-target-match': `"${replaced.etag}"`,
-      'x-if-timestamp': (replaced.modifiedAtMs / 1000).toFixed(3),
-    }));
-  // The replaced file may have been deleted meanwhile.
-  return isReplaced || attempt({ 'if-none-match': '*' });
 }
 
 /** A repeated move into a subfolder must not move the same objects one level further. */
@@ -255,20 +232,6 @@ function notFolderError(container: Container, name: string): ArchipelagoError {
   return new GatewayError('conflict', phrase`${container.path(name)} is not a folder`, {
     hint: 'remove that object, or choose another destination',
   });
-}
-
-function existsError(container: Container, name: string, replaces?: Revisions): ArchipelagoError {
-  const problem = replaces?.has(name) ? 'has changed since you chose to replace it' : 'already exists';
-  return new GatewayError('exists', phrase`${container.path(name)} ${problem}`, { hint: 'choose another name' });
-}
-
-async function refuseExisting(target: Container, to: ObjectLocation, names: ReadonlySet<string>, replaces?: Revisions) {
-  const present = await target.listRevisions(prefixOf(to), true).catch(ignoreCodes('forbidden'));
-  for (const [name, { etag, modifiedAtMs }] of present ?? []) {
-    const replaced = replaces?.get(name);
-    if (names.has(name) && (replaced?.etag !== etag || replaced.modifiedAtMs !== modifiedAtMs))
-      throw existsError(target, name, replaces);
-  }
 }
 
 /** An object that is both a source and a target could be overwritten before it is read. */

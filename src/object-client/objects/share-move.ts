@@ -23,7 +23,7 @@ interface Path {
 
 export class ShareMove {
   /** For the move of each object. */
-  readonly headers: Headers;
+  readonly headers: Headers = { 'x-keep-access': 'true' };
   /** Whether `finish` has to follow. */
   hasBegun = false;
   private readonly from: Path;
@@ -34,8 +34,6 @@ export class ShareMove {
     this.from = from;
     this.to = to;
     this.options = options;
-    const exposure = options.exposes && { 'x-allow-exposure': 'true' };
-    this.headers = { 'x-keep-access': 'true', ...exposure };
   }
 
   /** Refuses before the first object moves what the gateway would refuse later. */

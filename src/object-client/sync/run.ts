@@ -61,6 +61,8 @@ interface Comparable {
 }
 
 export class SyncRun {
+  /** The new names of the renames for which the user has confirmed an exposure. */
+  readonly exposedNames = new Set<string>();
   readonly options: SyncOptions;
   readonly result: SyncResult;
   readonly isExcluded: IsExcluded;

@@ -1,11 +1,11 @@
 /** Gives a renamed file its object by a copy or a move on the server. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Container, Headers, RemoteObject } from '../container.ts';
-import { findExposures } from '../exposure.ts';
+import { EXPOSING, findExposures } from '../exposure.ts';
 import { ignoreUnlessFatal, isFatal } from '../failures.ts';
 import { merkleHash } from '../hashmap.ts';
 import { versionPages } from '../objects/list.ts';
-import { QuotaError } from '../responses.ts';
+import { gatewayCodeOf, QuotaError } from '../responses.ts';
 import { type Content, temporaryName } from './renames.ts';
 import type { SyncRun } from './run.ts';
 import type { FileUpload } from './upload-file.ts';
@@ -35,8 +35,12 @@ export async function reuseOrigin(
     origin.object.headers === null ? await reload(run, container, origin).catch(ignoreUnlessFatal) : origin.object;
   if (object === null) return null;
   if (run.options.isDryRun) return methods[0]!;
-  const headers = { ...(await file.headers(object)), 'x-fresh-metadata': 'true' };
-  return place(container, { ...origin, object }, file.name, methods, headers).catch(ignoreUnlessFatal);
+  const consent = run.exposedNames.has(file.name) && EXPOSING;
+  const headers = { ...(await file.headers(object)), 'x-fresh-metadata': 'true', ...consent };
+  // An upload would expose what the gateway has refused to copy.
+  return place(container, { ...origin, object }, file.name, methods, headers).catch((error) =>
+    gatewayCodeOf(error) === 'move-exposes' ? Promise.reject(error) : ignoreUnlessFatal(error),
+  );
 }
 
 /** With versioning the content stays anyway, and a temporary copy would be charged for good. Only a move is free. */

@@ -50,7 +50,10 @@ export async function findWithheld(run: SyncRun, container: Container, changes: 
   const exposures = await findExposures(container, container, [...renames, ...distinct.values()]);
   if (exposures.length === 0) return null;
   const description = formatLines(describeExposures(container, container, exposures));
-  if (await run.options.confirmExposure?.(description)) return null;
+  if (await run.options.confirmExposure?.(description)) {
+    for (const { rename } of exposures) run.exposedNames.add(rename[1]);
+    return null;
+  }
   // A renamed folder may also have new and changed files, which are as private as the others.
   const outermost = (name: string, other: Set<string>) =>
     foldersAbove(name)

@@ -19,16 +19,17 @@ import { usageFooter } from './usage.ts';
 interface ChangeFlags {
   endShares?: true;
   expose?: true;
-  keepHidden?: true;
   recursive?: true;
   versionId?: string;
+  yes?: true;
 }
 
 const DESTINATION =
   'An object goes into the destination if that is a bucket or ends with a slash, and a folder stands for its ' +
-  'content. Objects in the destination are replaced.';
+  'content. Hidden objects stay hidden, or the command fails.';
 
 const recursiveOption = () => new Option('-r, --recursive', 'include all objects below the path');
+const exposeOption = () => new Option('--expose', 'let hidden objects gain the readers of the destination');
 const versionOption = (description: string) => new Option('--version-id <id>', description).conflicts('recursive');
 
 export function addObjectFileCommands(objects: Command, session: CliSession): void {
@@ -77,12 +78,10 @@ function addChangeCommands(objects: Command, session: CliSession): void {
   addLeaf<ChangeFlags>(objects, session, {
     usage: 'cp <from> <to>',
     summary: 'Copy objects on the server, or restore a version',
-    details: `${DESTINATION} To undo a deletion or an overwrite, copy an old version to its own path. ${CREDENTIALS}`,
-    options: [
-      recursiveOption(),
-      versionOption('copy this version of the object'),
-      new Option('--keep-hidden', "keep the copies of hidden objects from the destination's readers"),
-    ],
+    details:
+      `${DESTINATION} Copies replace the objects of the destination, and do not expire. ` +
+      `To undo a deletion or an overwrite, copy an old version to its own path. ${CREDENTIALS}`,
+    options: [recursiveOption(), versionOption('copy this version of the object'), exposeOption()],
     local: true,
     examples: [
       'objects cp object:/demo/images/debian.raw object:/demo/archive',
@@ -98,11 +97,13 @@ function addChangeCommands(objects: Command, session: CliSession): void {
     summary: 'Move or rename an object or a folder on the server',
     details:
       `${DESTINATION} Each object moves atomically. Old versions stay under the old name. ` +
-      "Within the account, an account admin's move carries shares and links, and hidden objects stay hidden. " +
+      "Within the account, an account admin's move carries shares and links. " +
+      'A move into a folder replaces no file with other content, unless the bucket keeps versions. ' +
       `Repeat an interrupted move to finish it. ${CREDENTIALS}`,
     options: [
       recursiveOption().hideHelp(),
-      new Option('--expose', 'let hidden objects gain the readers of the destination'),
+      exposeOption(),
+      new Option('--yes', 'replace the files of the destination that have the same names'),
     ],
     local: true,
     examples: ['objects mv object:/demo/photos/new object:/demo/photos/2026'],
@@ -188,7 +189,7 @@ async function copy(
       ...options,
       isMove,
       exposes: call.options.expose === true,
-      keepsHidden: call.options.keepHidden === true,
+      ...(call.options.yes && { keepsExisting: false }),
       ...(onNotice && { onNotice }),
     }),
   );
