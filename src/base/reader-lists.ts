@@ -22,8 +22,13 @@ export interface Party {
   readonly name: string;
 }
 
+export type ReaderLimit = LimitReason & {
+  /** The accounts and users of a Deny that concerns only a part of the party. */
+  readonly principals?: readonly string[];
+};
+
 /** A reason why only some requests of a reader succeed. Statements count from 1. */
-export type ReaderLimit =
+type LimitReason =
   /** A Deny excludes these accounts and users. */
   | { readonly kind: 'except'; readonly names: readonly string[] }
   /** A statement depends on these condition keys. */

@@ -43,7 +43,10 @@ export const describeAccess = ({ rights }: Pick<ListedReader, 'rights'>): string
 
 /** Returns the empty text, or the limits in parentheses after a space. */
 export function describeLimits({ limits = [] }: Pick<ListedReader, 'limits'>): string {
-  return limits.length === 0 ? '' : ` (${[...new Set(limits.map(describeLimit))].join('; ')})`;
+  const texts = limits.map(
+    (limit) => describeLimit(limit) + (limit.principals ? ` for ${limit.principals.join(', ')}` : ''),
+  );
+  return texts.length === 0 ? '' : ` (${[...new Set(texts)].join('; ')})`;
 }
 
 function describeLimit(limit: ReaderLimit): string {

@@ -7,6 +7,7 @@ import {
   type ListedReader,
   type OpenPath,
   type OpenPathPage,
+  type ReaderLimit,
   type ReaderList,
 } from '../../base/index.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
@@ -227,22 +228,10 @@ export class ReaderSurvey {
 
   /** Entries keep a removed name until it is used again. */
   private async withoutAbsent<List extends Omit<ReaderList, 'sharedBy'>>(lists: readonly List[]): Promise<List[]> {
-    const ownName = ({ kind, name }: ListedReader) => (['account', 'admins', 'user'].includes(kind) ? [name] : []);
-    const excepted = ({ limits = [] }: ListedReader) =>
-      limits.flatMap((each) => (each.kind === 'except' ? each.names : []));
     const all = lists.flatMap(({ readers, denied }) => [...readers, ...denied]);
-    const absent = new Set(
-      await this.options.findAbsent([...new Set([...all.flatMap(ownName), ...all.flatMap(excepted)])]),
-    );
-    const clean = ({ limits: before = [], ...reader }: ListedReader): ListedReader[] => {
-      if (ownName(reader).some((name) => absent.has(name))) return [];
-      const limits = before
-        .map((each) =>
-          each.kind === 'except' ? { ...each, names: each.names.filter((name) => !absent.has(name)) } : each,
-        )
-        .filter((each) => each.kind !== 'except' || each.names.length > 0);
-      return [limits.length > 0 ? { ...reader, limits } : reader];
-    };
+    const names = all.flatMap((reader) => [...namesOfParty(reader), ...(reader.limits ?? []).flatMap(namesOfLimit)]);
+    const absent = new Set(await this.options.findAbsent([...new Set(names)]));
+    const clean = (reader: ListedReader) => withoutNames(reader, absent);
     return lists.map((list) => ({ ...list, readers: list.readers.flatMap(clean), denied: list.denied.flatMap(clean) }));
   }
 }
@@ -253,6 +242,20 @@ function add(draft: Draft, path: OpenPath, isOwn: (reader: ListedReader) => bool
   const [readers, denied] = [path.readers.filter(isOwn), path.denied.filter(isOwn)];
   draft.paths.push({ ...path, readers, denied });
   draft.readers += readers.length + denied.length;
+}
+
+const namesOfParty = ({ kind, name }: ListedReader) => (['account', 'admins', 'user'].includes(kind) ? [name] : []);
+
+const namesOfLimit = (limit: ReaderLimit) => (limit.kind === 'except' ? limit.names : (limit.principals ?? []));
+
+function withoutNames({ limits: before = [], ...reader }: ListedReader, absent: ReadonlySet<string>): ListedReader[] {
+  if (namesOfParty(reader).some((name) => absent.has(name))) return [];
+  const limits = before.flatMap((limit): ReaderLimit[] => {
+    if (namesOfLimit(limit).length === 0) return [limit];
+    const names = namesOfLimit(limit).filter((name) => !absent.has(name));
+    return names.length === 0 ? [] : [limit.kind === 'except' ? { ...limit, names } : { ...limit, principals: names }];
+  });
+  return [limits.length > 0 ? { ...reader, limits } : reader];
 }
 
 function needingSegments(reader: ListedReader): ListedReader[] {

@@ -196,12 +196,16 @@ function applyDenials(reader: ListedReader, reaching: Reaching, account: string)
       if (effect !== 'Deny') continue;
       const isComplete = own.some((name) => principals.has(name));
       if (isComplete && limits.length === 0) return [];
-      const names = isComplete ? [] : [...principals].filter((name) => overlaps(reader, name));
-      if (isComplete || names.length > 0)
-        added.push(...(limits.length > 0 ? limits : [{ kind: 'except', names } as const]));
+      added.push(...(isComplete ? limits : limitsOfPart(reader, principals, limits)));
     }
     return withLimits({ ...reader, rights: [right] }, added);
   });
+}
+
+function limitsOfPart(party: Party, principals: ReadonlySet<string>, limits: readonly ReaderLimit[]): ReaderLimit[] {
+  const names = [...principals].filter((name) => overlaps(party, name));
+  if (names.length === 0) return [];
+  return limits.length === 0 ? [{ kind: 'except', names }] : limits.map((limit) => ({ ...limit, principals: names }));
 }
 
 /** Returns the principals whose Deny covers the whole party. A link or a temporary URL acts for its account. */

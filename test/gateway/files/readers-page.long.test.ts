@@ -35,7 +35,7 @@ requireTools(['chromium'])('the readers of files in the page', () => {
   it('names the readers in the heading, the picker and search results, and keeps duplicates hidden', async () => {
     const { site, open, bobsFiles } = await startTeam();
     const page = await open('/team');
-    await see(page, 'Files here can be read by anyone with the link and other.');
+    await see(page, 'Files here can be read by anyone with the link and the admins of other.');
     await eventually(() => page.locator('tbody .badge').allTextContents()).toEqual(['Hidden', 'Hidden']);
     await inspect(page, 'readers-heading');
     await pick(page, writeLocalFiles({ pay: 'newer' })('pay'));
@@ -136,7 +136,7 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     await site.request('POST', 'box', '', { 'x-container-read': 'other' });
     const page = await site.open(browser(), { route: '#/trash' });
     await press(page, 'Restore diary');
-    await see(page.getByRole('dialog'), 'The whole bucket can be viewed by other.');
+    await see(page.getByRole('dialog'), "The bucket's Swift ACL lets all users of other read and list.");
     await inspect(page, 'readers-restore');
     expect(await site.names()).toEqual(['own/plan']);
     await page.getByRole('dialog').getByRole('button', { name: 'Restore' }).click();

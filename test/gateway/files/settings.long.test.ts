@@ -118,7 +118,7 @@ requireTools(['chromium', 'rclone', 'aws'])('the settings of the files page', ()
       const site = await startSite();
       await site.store({ 'a.txt': 'text' });
       await site.request('POST', 'box/a.txt?update', undefined, {
-        'x-object-sharing': 'read=intruder',
+        'x-object-sharing': 'read=other',
         'x-object-public': 'true',
       });
       const page = await site.open(browser(), { route: '#/settings' });
@@ -132,7 +132,7 @@ requireTools(['chromium', 'rclone', 'aws'])('the settings of the files page', ()
       await page.getByLabel('I have saved this key').press('Space');
       if (status === 200) await inspect(page, 'reset');
       await submit(page, 'Type demo to confirm', 'demo');
-      await see(page, 'read=intruder');
+      await see(page, 'the admins of other can read');
       if (status === 200) await inspect(page, 'reset-report');
       await press(page, 'Done');
       await see(page, 'No key');

@@ -13,6 +13,7 @@ requireTools(['chromium'])('sharing on the files page', () => {
 
   it('shares a folder with a person and a group, and warns before it exposes a hidden file', async () => {
     const site = await startSite();
+    await site.cluster.addUser('third:admin');
     await site.store({ 'Trip/plan.txt': 'plan', [`Trip/${ODD}`]: 'odd' });
     const status = async (user: string, name = 'plan.txt', method = 'GET') =>
       (await site.requestAs(user)(method, `demo/box/Trip/${encodeURIComponent(name)}`)).status;
@@ -84,7 +85,7 @@ requireTools(['chromium'])('sharing on the files page', () => {
     expect(await status('demo:carl')).toBe(403);
   });
 
-  it('names the inner shares of a removed person, and ends them on request', async () => {
+  it('removes a person from the shares inside a folder too', async () => {
     const site = await startSite();
     await site.store({ 'Trip/inner/a.txt': 'a' });
     for (const name of ['Trip/', 'Trip/inner/'])
@@ -97,11 +98,8 @@ requireTools(['chromium'])('sharing on the files page', () => {
       );
     const page = await site.open(browser(), { route: '#/files/demo/box' });
     await press(page, 'Actions for Trip', 'Share…', 'Remove other:bob');
-    await see(page, 'other:bob can still open inner/.');
+    await see(page, 'Removed other:bob.');
     await inspect(page, 'share-inner');
-    expect(await statuses()).toEqual([200, 200]);
-    await press(page, 'Remove there too');
-    await see(page, 'Removed other:bob from the items inside.');
     expect(await statuses()).toEqual([403, 200]);
   });
 

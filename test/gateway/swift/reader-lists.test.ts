@@ -1,6 +1,13 @@
 /** `GET ?readers`, compared with what real requests may do. */
 import { expect, it } from 'vitest';
-import { type ListedReader, type OpenPathPage, Prng, type ReaderList, readersBeyond } from '../../../src/base/index.ts';
+import {
+  describeLimits,
+  type ListedReader,
+  type OpenPathPage,
+  Prng,
+  type ReaderList,
+  readersBeyond,
+} from '../../../src/base/index.ts';
 import { allow, deny, raw, setPolicy, store, USERS } from '../s3/access.ts';
 import { s3World } from '../s3/world.ts';
 import { send } from './client.ts';
@@ -121,6 +128,17 @@ it('shows what depends on the request, and takes none of it for certain', async 
   });
   const shared = await world.readersOf('docs/a');
   expect([readersBeyond(shared, published), readersBeyond(docs, shared)]).toEqual([shared, []]);
+});
+
+it('does not take a Deny for some users as one for all', async () => {
+  const world = await startWorld();
+  const gone = 'arn:aws:iam::gone:user/eve';
+  await setPolicy(
+    world,
+    allow('*', 'GetObject'),
+    ...['other', gone].map((each) => deny(each, 'GetObject', 'bucket/hr/*')),
+  );
+  expect((await world.readersOf('')).map(describeLimits)).toEqual([' (except bucket/hr/* for other)']);
 });
 
 it('does not promise the content of a large object', async () => {

@@ -1,19 +1,9 @@
-/** Who can read a name through shares and links, for display. The gateway decides. It needs no browser. */
+/** The shared paths of a bucket, as its listing has them. It needs no browser. */
 import { listPages, type Session } from '../../../../object-client/protocol.ts';
-import { NO_USER, type ShareRow, shareOf } from '../../../../object-client/share-requests.ts';
-import { nowMs } from '../../../web/clock.ts';
+import type { ShareRow } from '../../../../object-client/share-requests.ts';
 import type { Place } from '../places.ts';
 
 export type Shares = ReadonlyMap<string, ShareRow>;
-
-export interface Audience {
-  /** The entries of the share that decides. */
-  readonly entries: readonly string[];
-  /** A working link reaches the name. */
-  readonly hasLink: boolean;
-  /** The share that decides admits no user. */
-  readonly isHidden: boolean;
-}
 
 export async function readShares(session: Session, { account, bucket }: Place, prefix: string): Promise<Shares> {
   const shares = new Map<string, ShareRow>();
@@ -23,8 +13,8 @@ export async function readShares(session: Session, { account, bucket }: Place, p
 }
 
 /** Returns the shared paths at and above a name, nearest first. */
-export function sharesAbove(shares: Shares, name: string): ShareRow[] {
-  const rows: ShareRow[] = [];
+export function sharesAbove<Row>(shares: ReadonlyMap<string, Row>, name: string): Row[] {
+  const rows: Row[] = [];
   for (let path = name; path !== ''; path = path.replace(/(\/|[^/]+)$/, '')) {
     const row = shares.get(path);
     if (row !== undefined) rows.push(row);
@@ -32,22 +22,6 @@ export function sharesAbove(shares: Shares, name: string): ShareRow[] {
   return rows;
 }
 
-/** The name of a folder ends with a slash. */
-export function audienceOf(shares: Shares, name: string): Audience {
-  const rows = sharesAbove(shares, name);
-  const nearest = rows.find((row) => row.x_object_sharing);
-  const { read, write } = shareOf({ account: '', container: '', name }, nearest ?? { name });
-  const entries = [...new Set([...read, ...write])].filter((entry) => entry !== NO_USER);
-  const reaches = ({ name: path, x_object_public_kind: kind }: ShareRow) => {
-    const prefix = path.replace(/\/?$/, '/');
-    // A share inside a folder hides its path from the folder's link.
-    return kind === 'folder' ? name.startsWith(prefix) && (nearest?.name.length ?? 0) <= prefix.length : path === name;
-  };
-  const works = ({ x_object_public: url, x_object_public_expires: expiry }: ShareRow) =>
-    Boolean(url) && !(Date.parse(expiry ?? '') <= nowMs());
-  return {
-    entries,
-    hasLink: rows.some((row) => works(row) && reaches(row)),
-    isHidden: nearest !== undefined && entries.length === 0,
-  };
+export function audienceOf(shares: Shares, name: string) {
+  return { hasLink: sharesAbove(shares, name).some((row) => row.x_object_public !== undefined) };
 }

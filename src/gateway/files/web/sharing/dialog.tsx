@@ -1,6 +1,6 @@
 /** The share dialog: who reaches a file or a folder, and the controls that change it. */
 import { useSignal } from '@preact/signals';
-import { isRevocable, type Revocation, remainingAccess } from '../../../../object-client/inner-shares.ts';
+import type { ReaderList } from '../../../../base/portable.ts';
 import { formatList, plainText } from '../../../web/format.ts';
 import { Button, Checkbox, Dialog, Field, Loaded, Menu, Notice, StrongName, showDialog } from '../../../web/ui.ts';
 import { client } from '../api.ts';
@@ -15,13 +15,19 @@ import {
   type NamedShare,
   peopleOf,
   type Right,
-  readAccess,
   ShareEditor,
 } from './access.ts';
 import { describeExpiry, Links } from './links.tsx';
-import { readOtherAccess } from './other-access.ts';
 import { AccessRow, AddForm, type Apply, Changes, PersonRow, RIGHTS } from './parts.tsx';
-import { type Directory, describeRecipient, parseRecipients, readDirectory, resolvePeople } from './recipients.ts';
+import {
+  blameName,
+  type Directory,
+  describeRecipient,
+  parseRecipients,
+  readDirectory,
+  resolvePeople,
+} from './recipients.ts';
+import { describeWiderAccess, readShownAccess } from './shown-access.ts';
 
 export const canShare = ({ account, bucket, name }: Place): boolean =>
   managesAccount() && account === client().account && bucket !== SNAPSHOTS && name !== '';
@@ -31,20 +37,16 @@ export const showShareDialog = (place: Place): void => showDialog(<ShareDialog p
 function ShareDialog({ place }: { place: Place }) {
   const resource = useResource((signal) => {
     const session = client(signal);
-    return Promise.all([
-      readAccess(session, place),
-      readDirectory(session, place.account),
-      readOtherAccess(session, place),
-    ]);
+    return Promise.all([readShownAccess(session, place), readDirectory(session, place.account)]);
   }, []);
   return (
     <Dialog wide title={`Share “${displayName(place)}”`}>
       <Loaded resource={resource}>
-        {([access, directory, { warnings, hasPublicAcl }]) => (
+        {([{ stored, access, list, warnings }, directory]) => (
           <Changes reload={resource.reload}>
             {(apply) => {
-              const editor = new ShareEditor(client(), place, access);
-              const parts = { place, access, directory, editor, apply };
+              const editor = new ShareEditor(client(), place, stored);
+              const parts = { place, access, list, directory, editor, apply };
               const endPublic = () => apply('Ended the public access.', () => editor.unpublish(place.name));
               return (
                 <>
@@ -57,11 +59,12 @@ function ShareDialog({ place }: { place: Place }) {
                   </section>
                   {access.inner.length > 0 && (
                     <Notice>
-                      Some items inside have people or links of their own, which do not change with this folder:{' '}
+                      Some items inside have people or links of their own. Removing a person here also removes them
+                      there, but adding one does not add them:{' '}
                       {plainText(formatList(access.inner.map(({ name }) => name.slice(place.name.length))))}.
                     </Notice>
                   )}
-                  {hasPublicAcl && (
+                  {list?.readers.some(({ cause }) => cause === 'object-acl') && (
                     <Notice
                       tone="warning"
                       action={
@@ -87,6 +90,7 @@ function ShareDialog({ place }: { place: Place }) {
 interface PartProps {
   place: Place;
   access: Access;
+  list: ReaderList | null;
   directory: Directory;
   editor: ShareEditor;
   apply: Apply;
@@ -100,7 +104,7 @@ function AddPeople({ access, directory, editor, apply }: PartProps) {
   const add = (text: string) => {
     const choices = [right.value, keepsInherited.value] as const;
     return apply(`Shared with ${text}.`, async () =>
-      editor.add(parseRecipients(directory, await resolvePeople(client(), text)), ...choices),
+      editor.add(parseRecipients(directory, await resolvePeople(client(), text)), ...choices).catch(blameName),
     );
   };
   const { own, parent } = access;
@@ -135,15 +139,9 @@ function AddPeople({ access, directory, editor, apply }: PartProps) {
   );
 }
 
-function People(parts: PartProps) {
-  const { access, directory, editor, apply } = parts;
-  const changed = useSignal<readonly string[]>([]);
-  const change = async (entry: string, right: Right | null, result: string) => {
-    if (await apply(result, () => (right === null ? editor.remove(entry) : editor.setRight(entry, right))))
-      changed.value = [...new Set([...changed.value, entry])];
-  };
-  const kept = new Map(peopleOf(access.own));
-  const lacking = changed.value.filter((entry) => kept.get(entry) !== 'write');
+function People({ access, list, directory, editor, apply }: PartProps) {
+  const change = (entry: string, right: Right | null, result: string) =>
+    apply(result, () => (right === null ? editor.remove(entry) : editor.setRight(entry, right)));
   const row = ([entry, right]: [string, Right]) => {
     const { name } = describeRecipient(directory.account, entry);
     const choices = (['read', 'write'] as const).map((each) => ({
@@ -151,7 +149,7 @@ function People(parts: PartProps) {
       onClick: () => change(entry, each, `Changed the access of ${name}.`),
     }));
     return (
-      <PersonRow key={entry} directory={directory} entry={entry}>
+      <PersonRow key={entry} directory={directory} entry={entry} warning={describeWiderAccess(list, entry)}>
         <Menu small label={`${RIGHTS[right]}: ${name}`} items={choices}>
           {RIGHTS[right]}
         </Menu>
@@ -172,50 +170,11 @@ function People(parts: PartProps) {
         <AccessRow icon="account" title="You" note="And any other admin of your account" />
         {peopleOf(access.own).map(row)}
       </ul>
-      {lacking.map((entry) => (
-        <InnerAccess key={entry} {...parts} entry={entry} lost={kept.has(entry) ? 'write' : 'read'} />
-      ))}
     </section>
   );
 }
 
-/** Names the items inside a folder that still give an entry the right that it has lost on the folder. */
-function InnerAccess({
-  place,
-  access,
-  directory,
-  editor,
-  apply,
-  entry,
-  lost,
-}: PartProps & { entry: string; lost: Right }) {
-  const revocation: Revocation = { read: [], write: [], endsLinks: false, [lost]: [entry] };
-  const shares = access.inner.flatMap((share) => remainingAccess(directory, share, revocation) ?? []);
-  if (shares.length === 0) return null;
-  const { name } = describeRecipient(directory.account, entry);
-  const names = shares.map((share) => share.name.slice(place.name.length));
-  const canRemove = shares.some((share) => isRevocable(share, revocation));
-  const remove = () => apply(`Removed ${name} from the items inside.`, () => editor.revokeInside(revocation));
-  return (
-    <Notice
-      tone="warning"
-      action={
-        canRemove && (
-          <Button small onClick={remove}>
-            Remove there too
-          </Button>
-        )
-      }
-    >
-      <span role="status">
-        {name} can still {lost === 'read' ? 'open' : 'edit'} {plainText(formatList(names))}
-        {canRemove ? '.' : ', through a group or an account. Change that in the sharing of each item.'}
-      </span>
-    </Notice>
-  );
-}
-
-function Inherited({ place, access, directory, editor, apply }: PartProps) {
+function Inherited({ place, access, list, directory, editor, apply }: PartProps) {
   const { parent, linkedFolders } = access;
   if (accessFromAbove(access).length === 0) return null;
   const open = (folder: NamedShare) => () => showShareDialog({ ...place, name: asFolder(folder.name) });
@@ -235,7 +194,7 @@ function Inherited({ place, access, directory, editor, apply }: PartProps) {
       </div>
       <ul class="access-list" aria-label="Inherited access">
         {peopleOf(parent).map(([entry, right]) => (
-          <PersonRow key={entry} directory={directory} entry={entry}>
+          <PersonRow key={entry} directory={directory} entry={entry} warning={describeWiderAccess(list, entry)}>
             <span class="muted">{RIGHTS[right]}</span>
           </PersonRow>
         ))}

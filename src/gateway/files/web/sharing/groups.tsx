@@ -1,5 +1,5 @@
 /** The groups of the account. */
-import { changeGroup, type Group, listGroups } from '../../../../object-client/groups.ts';
+import { changeGroup, type Group } from '../../../../object-client/groups.ts';
 import { formatList } from '../../../web/format.ts';
 import {
   Button,
@@ -21,6 +21,7 @@ import { client } from '../api.ts';
 import { notifyChange, useResource } from '../resource.ts';
 import { AddForm, Changes, PersonRow } from './parts.tsx';
 import {
+  blameName,
   type Directory,
   describeRecipient,
   parseGroupMembers,
@@ -32,12 +33,14 @@ import {
 const memberName = (entry: string) => describeRecipient('', entry).name;
 
 async function addMembers(directory: Directory, group: string, text: string): Promise<void> {
-  await changeGroup(client(), group, parseGroupMembers(directory, await resolvePeople(client(), text)), false);
+  await changeGroup(client(), group, parseGroupMembers(directory, await resolvePeople(client(), text)), false).catch(
+    blameName,
+  );
 }
 
 const COLUMNS: Column<Group>[] = [
   { header: 'Name', kind: 'main', cell: ({ name }) => <Name text={name} /> },
-  { header: 'People', kind: 'text', cell: ({ members }) => formatList(members.map(memberName), 5) },
+  { header: 'People', kind: 'text', cell: ({ members }) => formatList(members.map(memberName), 5) || 'No people' },
   {
     header: 'Actions',
     kind: 'actions',
@@ -53,7 +56,7 @@ const COLUMNS: Column<Group>[] = [
 ];
 
 export function GroupsCard() {
-  const groups = useResource((signal) => listGroups(client(signal)), []);
+  const groups = useResource(async (signal) => (await readDirectory(client(signal), client().account)).groups, []);
   const create = (
     <Button icon="plus" onClick={() => showDialog(<NewGroupDialog />)}>
       New group
@@ -151,9 +154,7 @@ function GroupDialog({ name }: { name: string }) {
 function confirmDeletion(name: string): void {
   confirmAction({
     title: `Delete the group “${name}”?`,
-    body: (
-      <p>Its people lose what you have shared with the group. A new group with this name would get those shares.</p>
-    ),
+    body: <p>Its people lose what you have shared with the group.</p>,
     action: 'Delete',
     danger: true,
     async run() {

@@ -1,39 +1,70 @@
 /** The access that the share dialog cannot change. Without it, an item could seem more private than it is. */
-import { Container } from '../../../../object-client/container.ts';
-import { parseGrantees } from '../../../../object-client/groups.ts';
-import { fromHeader, type Session } from '../../../../object-client/protocol.ts';
-import { expectStatus, headerOf } from '../../../../object-client/responses.ts';
+import {
+  describeAccess,
+  describeCause,
+  describeLimits,
+  describeReader,
+  type ListedReader,
+  type ReaderList,
+} from '../../../../base/portable.ts';
+import type { Session } from '../../../../object-client/protocol.ts';
+import { fetchReaders } from '../../../../object-client/reader-lists.ts';
 import { formatList } from '../../../web/format.ts';
 import type { Place } from '../places.ts';
+import { labelText } from './labels.ts';
 
-export async function readOtherAccess(session: Session, { account, bucket, name }: Place) {
-  const isFile = !name.endsWith('/');
-  const [ofBucket, ofFile, hasNamesake] = await Promise.all([
-    session.send({ method: 'HEAD', resource: [account, bucket] }),
-    isFile &&
-      session.send({ method: 'HEAD', resource: [account, bucket, name], query: { 'multipart-manifest': 'get' } }),
-    isFile && new Container(session, account, bucket).hasObjects(`${name}/`),
-  ]);
-  expectStatus(bucket, ofBucket, 200, 204);
-  const aclOf = (right: string) =>
-    parseGrantees(fromHeader(headerOf(ofBucket, `x-container-${right}`) ?? ''))
-      .filter((entry) => !/^\.(rlistings|r:-)/.test(entry))
-      .map((entry) => (entry.startsWith('.r:') ? 'anyone' : entry === '*:*' ? 'everyone with an account' : entry));
-  const canned = headerOf(ofBucket, 'x-container-canned-acl') ?? 'private';
-  const [readers, writers] = [aclOf('read'), canned === 'public-read-write' ? ['anyone'] : aclOf('write')];
-  const warnings = [
-    readers.length > 0 && `The whole bucket can be viewed by ${formatList([...new Set(readers)], 10)}.`,
-    writers.length > 0 && `The whole bucket can be changed by ${formatList(writers, 10)}.`,
-    canned !== 'private' && 'People outside your account can list the names in this bucket.',
-    headerOf(ofBucket, 'x-container-public-by-policy') !== null
-      ? 'A bucket policy makes files of this bucket public.'
-      : headerOf(ofBucket, 'x-container-shared-by-policy') !== null &&
-        'A bucket policy lets other people read files of this bucket.',
-    hasNamesake && 'A folder has the same name as this file. The people that you add here also get that folder.',
-  ];
-  return {
-    warnings: warnings.filter((each) => each !== false),
-    hasPublicAcl:
-      ofFile && headerOf(expectStatus(name, ofFile, 200, 403, 404), 'x-object-canned-acl') === 'public-read',
-  };
+const MAX_NAMED = 10;
+
+export const OLD_SERVER = 'The server is being upgraded, and cannot list everyone who has access yet.';
+
+/** Returns null if the node is of version 0.7.0. */
+export const readReaders = (session: Session, { account, bucket, name }: Place): Promise<ReaderList | null> =>
+  fetchReaders(session, { account, container: bucket, name });
+
+export const isBySharing = ({ cause }: ListedReader): boolean => cause === 'share' || cause === 'link';
+
+/** A group stands for its members. */
+export function nameReaders(readers: readonly ListedReader[]): string[] {
+  const nameOf = (reader: ListedReader) =>
+    reader.group === undefined ? describeReader(reader, labelText) : `the group ${reader.group}`;
+  return [...new Set(readers.map(nameOf))];
+}
+
+/** Returns a sentence for each kind of access by an ACL of the bucket, its policy or a temporary URL. */
+export function describeOtherAccess(list: ReaderList | null): string[] {
+  if (list === null) return [OLD_SERVER];
+  const others = list.readers.filter((reader) => !isBySharing(reader) && reader.cause !== 'object-acl');
+  const alike = Map.groupBy(
+    others,
+    (reader) => describeCause(reader) + describeAccess(reader) + describeLimits(reader),
+  );
+  return Array.from(alike.values(), (readers) => {
+    const [first, names] = [readers[0]!, formatList(nameReaders(readers), MAX_NAMED)];
+    const clause = first.cause === 'temporary-url' ? `${names} can` : `${describeCause(first)} lets ${names}`;
+    return `${clause[0]!.toUpperCase()}${clause.slice(1)} ${describeAccess(first)}${describeLimits(first)}.`;
+  });
+}
+
+/** Describes the ACLs and the policy of a whole bucket. */
+export async function readOtherAccess(session: Session, bucket: Omit<Place, 'name'>) {
+  const list = await readReaders(session, { ...bucket, name: '' });
+  const readers = list?.readers.filter(({ cause }) => cause !== 'temporary-url') ?? [];
+  return { warnings: describeOtherAccess(list && { ...list, readers }) };
+}
+
+/** Returns a sentence for each way in which the bucket policy restricts the shares and links. */
+export function describeDenials(list: ReaderList | null): string[] {
+  const [denied = [], readers = []] = [list?.denied.filter(isBySharing), list?.readers.filter(isBySharing)];
+  const isLimited = ({ limits = [] }: ListedReader) =>
+    limits.some(({ kind }) => kind !== 'move' && kind !== 'segments');
+  const say = (verb: string, each: readonly ListedReader[]) =>
+    each.length === 0
+      ? []
+      : `The bucket policy ${verb} ${formatList([...new Set(each.map((reader) => describeReader(reader, labelText)))], MAX_NAMED)}.`;
+  const isManifest = readers.some(({ limits }) => limits?.some(({ kind }) => kind === 'segments'));
+  return [
+    say('blocks', denied),
+    say('restricts', readers.filter(isLimited)),
+    isManifest ? 'This file was uploaded in segments. Only people who can read those too can download it.' : [],
+  ].flat();
 }

@@ -4,6 +4,8 @@ import type { ComponentChildren } from 'preact';
 import { marksFolder } from '../../../../object-client/container.ts';
 import { listHiddenShares } from '../../../../object-client/people.ts';
 import type { Session } from '../../../../object-client/protocol.ts';
+import { fetchOpenPaths } from '../../../../object-client/reader-lists.ts';
+import { indexReaders, withoutRemoved } from '../../../../object-client/share-listing.ts';
 import { listShareRows, listSharers, type Share, shareOf } from '../../../../object-client/share-requests.ts';
 import { formatBytes, formatList } from '../../../web/format.ts';
 import {
@@ -19,11 +21,13 @@ import {
   Name,
   Page,
   Search,
+  showDialog,
   Table,
 } from '../../../web/ui.ts';
 import { client, isRestrictedKey } from '../api.ts';
+import { PreviewDialog } from '../browse/preview.tsx';
 import { downloadFile } from '../downloads.ts';
-import { displayName, hrefOf, type Place, parentOf } from '../places.ts';
+import { displayName, type Entry, hrefOf, parentOf } from '../places.ts';
 import { useResource } from '../resource.ts';
 import { asFolder, hasEntries, peopleOf, type Right } from './access.ts';
 import { showShareDialog } from './dialog.tsx';
@@ -31,6 +35,7 @@ import { GroupsCard } from './groups.tsx';
 import { hide, hidingIdsOf, showAgain } from './hiding.ts';
 import { labelOf, labelText } from './labels.ts';
 import { describeExpiry, hasExpired } from './links.tsx';
+import { OtherAccessCard } from './other-access-card.tsx';
 import { OwnNameCard } from './own-name.tsx';
 import { RIGHTS } from './parts.tsx';
 import { describeRecipient } from './recipients.ts';
@@ -38,10 +43,10 @@ import { describeRecipient } from './recipients.ts';
 const PAGE_ROWS = 100;
 const ROWS_WITHOUT_SEARCH = 10;
 
-interface SharedItem extends Place {
-  readonly isFolder: boolean;
-  readonly bytes: number | undefined;
+interface SharedItem extends Entry {
   readonly share: Share;
+  /** The path of a folder's share need not end with a slash. */
+  readonly sharedName: string;
   /** Only for a received share. */
   readonly right: Right | undefined;
   /** The ids by which the user has hidden a received share. Absent if hiding is not available. */
@@ -52,11 +57,16 @@ async function listItems(session: Session, accounts: readonly string[]): Promise
   return (await listShareRows(session, accounts)).map(({ path, row }) => {
     const isFolder = marksFolder(row.name, row.bytes ?? 0, row.content_type ?? '');
     const place = { account: path.account, bucket: path.container, name: isFolder ? asFolder(row.name) : row.name };
+    const stored = row as typeof row & { last_modified: string; hash: string };
     return {
       ...place,
       isFolder,
-      bytes: isFolder ? undefined : row.bytes,
+      bytes: isFolder ? null : (row.bytes ?? 0),
+      modifiedAt: isFolder ? null : `${stored.last_modified.slice(0, 23)}Z`,
+      etag: isFolder ? null : stored.hash,
+      contentType: isFolder ? null : (row.content_type ?? ''),
       share: shareOf(path, row),
+      sharedName: row.name,
       right: row.x_object_allowed_to as Right | undefined,
     };
   });
@@ -69,10 +79,20 @@ const NAME: Column<SharedItem> = {
   cell: (item) => (
     <div class={item.isFolder ? 'entry folder' : 'entry'}>
       <Icon name={item.isFolder ? 'folder' : 'file'} />
-      <div class="grow">
-        <Name text={displayName(item)} href={hrefOf(item.isFolder ? item : parentOf(item))} />
+      <div class="entry-names">
+        {item.isFolder ? (
+          <Name text={displayName(item)} href={hrefOf(item)} />
+        ) : (
+          <button type="button" onClick={() => showDialog(<PreviewDialog files={[item]} first={item} />)}>
+            <Name text={displayName(item)} />
+          </button>
+        )}
         <span class="hint">
-          <Name text={`${item.bucket}/${parentOf(item).name}`.slice(0, -1)} />
+          {/* The recipient of a file may have no access to its folder. */}
+          <Name
+            text={`${item.bucket}/${parentOf(item).name}`.slice(0, -1)}
+            href={item.right ? undefined : hrefOf(parentOf(item))}
+          />
         </span>
       </div>
     </div>
@@ -229,6 +249,12 @@ async function listReceived(session: Session): Promise<SharedItem[]> {
   }));
 }
 
+async function listGiven(session: Session): Promise<SharedItem[]> {
+  const items = await listItems(session, [session.account]);
+  const readersAt = indexReaders((await fetchOpenPaths(session, 'shares'))?.paths ?? []);
+  return items.map((item) => ({ ...item, share: withoutRemoved(item.share, readersAt(item.bucket, item.sharedName)) }));
+}
+
 export function SharedWithMePage() {
   const empty = (
     <Empty icon="group" title="Nothing is shared with you yet">
@@ -245,13 +271,14 @@ export function SharedWithMePage() {
 
 export function SharedByMePage() {
   const empty = (
-    <Empty icon="share" title="You have not shared anything yet">
+    <Empty icon="share" title="No shares or links yet">
       Choose “Share” in the menu of a file or a folder.
     </Empty>
   );
   return (
     <Page title="Shared by me">
-      <SharedList columns={GIVEN} load={(session) => listItems(session, [session.account])} empty={empty} />
+      <SharedList columns={GIVEN} load={listGiven} empty={empty} />
+      <OtherAccessCard />
       <GroupsCard />
     </Page>
   );

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { useId, useLayoutEffect, useRef } from 'preact/hooks';
-import { formatList } from '../../../web/format.ts';
+import { formatList, plainText } from '../../../web/format.ts';
 import { ErrorNotice, Field, Icon, type IconName, Name, toastError } from '../../../web/ui.ts';
 import { client } from '../api.ts';
 import { notifyChange } from '../resource.ts';
@@ -59,6 +59,7 @@ export function AccessRow(props: {
   icon: IconName;
   title: string;
   note: ComponentChildren;
+  warning?: string | null | undefined;
   children?: ComponentChildren;
 }) {
   return (
@@ -67,44 +68,43 @@ export function AccessRow(props: {
       <div class="grow">
         <Name wrap text={props.title} />
         <span class="hint">{props.note}</span>
+        {props.warning && <span class="hint wider-access">{plainText(props.warning)}</span>}
       </div>
       {props.children && <div class="row">{props.children}</div>}
     </li>
   );
 }
 
-export function PersonRow({
-  directory,
-  entry,
-  children,
-}: {
+interface PersonRowProps {
   directory: Directory;
   entry: string;
+  warning?: string | null;
   children: ComponentChildren;
-}) {
-  const { account, groups } = directory;
+}
+
+export function PersonRow({ directory, entry, warning, children }: PersonRowProps) {
+  const { account, groups, hasAdminShares } = directory;
+  const reach = hasAdminShares ? 'the admins' : 'all users';
   const { kind, name } = identifyRecipient(account, entry);
   const group = groups.find((each) => each.name === name);
   const hasNamesake = groups.some((each) => `${account}:${each.name}` === name);
   const notes = {
     all: 'All users of this service',
-    account: `All users of ${name}`,
+    account: `${hasAdminShares ? 'The admins' : 'All users'} of ${name}`,
     user: name.startsWith(`${account}:`)
       ? `${hasNamesake ? 'Group or user' : 'User'} of your account`
       : 'User of another account',
-    group: group
-      ? `Group: ${formatList(group.members.map((each) => describeRecipient('', each).name))}`
-      : 'Deleted group',
+    group: `Group: ${formatList(group?.members.map((each) => describeRecipient('', each).name) ?? []) || 'no people'}`,
   };
   const label = kind === 'user' || kind === 'account' ? labelOf(name) : null;
   const title = label?.name ?? label?.address ?? name;
   // The person may have chosen the name, so the note has something that they cannot choose.
   const identity = title !== name && ((label!.name && label!.address) ?? name);
   const note = identity
-    ? [identity, ...(kind === 'account' ? ['all users of that account'] : [])].join(', ')
+    ? [identity, ...(kind === 'account' ? [`${reach} of that account`] : [])].join(', ')
     : notes[kind];
   return (
-    <AccessRow icon={kind === 'user' ? 'account' : 'group'} title={title} note={note}>
+    <AccessRow icon={kind === 'user' ? 'account' : 'group'} title={title} note={note} warning={warning}>
       {children}
     </AccessRow>
   );
@@ -151,7 +151,7 @@ export function AddForm({ label, suggestions, onAdd, children }: AddFormProps) {
       <p class="hint">
         {takesAddresses
           ? 'Enter the whole address of a person who has signed in here before.'
-          : 'People find their sharing name under “Shared with me”. Check it: a misspelled name may give no error.'}
+          : 'People find their sharing name under “Shared with me”.'}
       </p>
     </form>
   );

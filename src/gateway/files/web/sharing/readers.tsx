@@ -1,5 +1,4 @@
 /** Shows who can read a folder, and asks before files get further readers. */
-import { ignoreCodes } from '../../../../object-client/failures.ts';
 import { type Gain, NewReadersError } from '../../../../object-client/readers.ts';
 import { formatList, plainText, plural } from '../../../web/format.ts';
 import { Field, FormDialog, type FormValues, Icon, showDialog } from '../../../web/ui.ts';
@@ -8,14 +7,13 @@ import { endLeftovers } from '../changes.ts';
 import { ignoreRefusal } from '../errors.ts';
 import { displayName, keyOf, type Place, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
-import { type Audience, audienceOf, readShares } from './audience.ts';
 import { labelText } from './labels.ts';
-import { readOtherAccess } from './other-access.ts';
+import { describeDenials, describeOtherAccess, isBySharing, nameReaders, readReaders } from './other-access.ts';
 import { describeRecipient } from './recipients.ts';
 
 const MAX_NAMED = 5;
 
-function listReaders(account: string, { entries, hasLink }: Pick<Audience, 'entries' | 'hasLink'>): string[] {
+function listReaders(account: string, { entries, hasLink }: { entries: string[]; hasLink: boolean }): string[] {
   const nameOf = (entry: string) => {
     const { kind, name } = describeRecipient(account, entry);
     return kind === 'group' ? `the group ${name}` : kind === 'all' ? name.toLowerCase() : name;
@@ -26,13 +24,7 @@ function listReaders(account: string, { entries, hasLink }: Pick<Audience, 'entr
 /** Returns null if the user may not see the shares. */
 async function readFolder(folder: Place, signal: AbortSignal) {
   if (!isAdmin(folder.account) || isRestrictedKey()) return null;
-  const found = await Promise.all([
-    readShares(client(signal), folder, folder.name.split('/')[0]!),
-    readOtherAccess(client(signal), { ...folder, name: '/' }),
-  ]).catch(ignoreCodes('not-found'));
-  // The first file may create the bucket.
-  const [shares, { warnings }] = found ?? [new Map(), { warnings: [] }];
-  return { audience: audienceOf(shares, folder.name), warnings };
+  return { list: await readReaders(client(signal), folder) };
 }
 
 /** It never calls a folder private before it knows. */
@@ -57,14 +49,19 @@ export function FolderReaders({ folder }: { folder: Place }) {
       ? line('group', false, 'Your key cannot show who else can read files here.')
       : line('group', true, `Files here belong to ${owner}, and can be read by everyone that they share them with.`);
   }
-  const { audience, warnings } = data;
-  const readers = listReaders(folder.account, audience);
-  if (readers.length + warnings.length === 0)
-    return audience.isHidden
-      ? line('account', false, 'Hidden from the folders above. Only this account can read new files here.')
-      : line('account', false, 'Not shared. Only this account can read new files here.');
-  const shared = readers.length > 0 ? [`Files here can be read by ${formatList(readers, MAX_NAMED)}.`] : [];
-  return line(audience.hasLink ? 'link' : 'group', true, [...shared, ...warnings].join(' '));
+  const { list } = data;
+  const viewers = list?.readers.filter((reader) => isBySharing(reader) && reader.rights.includes('read')) ?? [];
+  const hasLink = viewers.some(({ kind }) => kind === 'link');
+  const names = nameReaders(viewers.toSorted((a, b) => Number(b.kind === 'link') - Number(a.kind === 'link')));
+  const sentences = [
+    ...(names.length > 0 ? [`Files here can be read by ${formatList(names, MAX_NAMED)}.`] : []),
+    ...describeOtherAccess(list),
+    ...describeDenials(list),
+  ];
+  if (sentences.length > 0)
+    return line(list === null ? 'warning' : hasLink ? 'link' : 'group', true, sentences.join(' '));
+  const state = list!.sharedBy === null ? 'Not shared' : 'Hidden from the folders above';
+  return line('account', false, `${state}. Only this account can read new files here.`);
 }
 
 interface ReaderQuestion {

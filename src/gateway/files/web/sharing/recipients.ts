@@ -4,6 +4,8 @@ import { type Group, listGroups } from '../../../../object-client/groups.ts';
 import { listMembers } from '../../../../object-client/keys.ts';
 import { fetchLabels, findAddress } from '../../../../object-client/people.ts';
 import { ACCOUNT_PREFIX, type Session } from '../../../../object-client/protocol.ts';
+import { fetchOpenPaths } from '../../../../object-client/reader-lists.ts';
+import { GatewayError } from '../../../../object-client/responses.ts';
 import { labelText, rememberLabel } from './labels.ts';
 
 const NAME = /^[A-Za-z0-9][\w.-]{0,68}(:[A-Za-z0-9][\w.-]{0,63})?$/;
@@ -15,12 +17,19 @@ export interface Directory {
   readonly account: string;
   readonly groups: readonly Group[];
   readonly members: readonly string[];
+  /** An account in a share means its admins, instead of all its users. */
+  readonly hasAdminShares?: boolean;
 }
 
+/** The groups lack the people who have been removed. */
 export async function readDirectory(session: Session, account: string): Promise<Directory> {
   const hasMembers = account === session.account;
-  const [groups, members] = await Promise.all([listGroups(session, account), hasMembers ? listMembers(session) : []]);
-  return { account, groups, members: members.map(({ name }) => name) };
+  const [open, members] = await Promise.all([
+    fetchOpenPaths(session, 'groups', account),
+    hasMembers ? listMembers(session) : [],
+  ]);
+  const { groups, hasAdminShares } = open ?? { groups: await listGroups(session, account), hasAdminShares: false };
+  return { account, groups, members: members.map(({ name }) => name), hasAdminShares };
 }
 
 const groupPrefix = (account: string) => `${ACCOUNT_PREFIX}${account}:`;
@@ -80,6 +89,13 @@ export function parseRecipients({ account, groups, members }: Directory, text: s
       });
     return members.includes(name) ? `${account}:${name}` : name;
   });
+}
+
+/** Throws the gateway's refusal of a name without the path of the item, which is not at fault. */
+export function blameName(error: unknown): never {
+  const parts = error instanceof GatewayError && error.status === 400 ? error.lines[0]! : [];
+  const refusal = parts.find((part) => typeof part === 'object' && 'text' in part);
+  throw refusal === undefined ? error : new Error(refusal.text, { cause: error });
 }
 
 export function parseGroupMembers(directory: Directory, text: string): string[] {
