@@ -3,6 +3,7 @@
  * older version.
  */
 
+import { describeExcludedMembers } from '../../api/text/excluded-members.ts';
 import { describeExempted } from '../../api/text/many-writers.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { visible } from '../../terminal/text.ts';
@@ -48,8 +49,9 @@ export async function finishUpgrade(
   if (members.length === 0 || isFinished || hasOtherMembers(members) || otherVersions(members, version).length > 0)
     return null;
   try {
-    const { level, manyWriters } = await raise(starting, members);
-    for (const line of describeExempted(manyWriters)) note(visible(line));
+    const { level, manyWriters, excludedMembers } = await raise(starting, members);
+    for (const line of [...describeExempted(manyWriters), ...describeExcludedMembers(excludedMembers)])
+      note(visible(line));
     return level;
   } catch (error) {
     if (interrupted.aborted) throw error;
