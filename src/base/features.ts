@@ -36,8 +36,6 @@ export const FEATURES = {
   unaskedReaders: 8,
   /** A revocation ends the access everywhere below its path, and a folder's share ends with the folder. */
   completeRevocations: 8,
-  /** The object index lists all readers of a path. */
-  readerLists: 8,
   /** A share with an account reaches only that account's admins. */
   adminShares: 8,
   /** A new account, member or group inherits nothing from an earlier holder of its name. */

@@ -12,7 +12,7 @@ export type {
 } from './auth/credential-service.ts';
 export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export type { Person, PersonQuery, PersonResult } from './auth/people.ts';
-export { isProjectUser } from './auth/projects.ts';
+export { isProjectUser, PROJECT_ID } from './auth/projects.ts';
 export { RequestBudgets } from './auth/rate-limit.ts';
 export type { UserKey } from './auth/user-keys.ts';
 export { describeKey, describeKeys, findKey, keyOfIdentity } from './auth/user-keys.ts';

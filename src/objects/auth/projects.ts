@@ -8,6 +8,7 @@ import type { User } from '../../registry/index.ts';
 import type { Identity, ProjectGrant } from '../core/identity.ts';
 import type { Person } from './people.ts';
 
+export const PROJECT_ID = /^[0-9a-f]{32}$/;
 export const PROJECT_USER = 'keystone';
 /**
  * Stands for Keystone in a link, because its URL can change and differ between nodes. It is never contacted, and no

@@ -13,12 +13,12 @@ import {
   type IndexCaller,
   numberOf,
   objectsIn,
+  PROJECT_ID,
   REMOVED_AT_ONCE,
   REVOCATION_MS,
 } from '../../objects/control-process.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/adoption/lost-users.ts';
 import { type IdLookup, isAccountOpen, isSuspended, type User } from '../../registry/index.ts';
-import { PROJECT_ID } from '../keystone/response.ts';
 import { identifyAccounts } from './identities.ts';
 import { refuseLocked } from './locks.ts';
 import { AccountShares } from './shares.ts';

@@ -1,10 +1,10 @@
 /**
  * Parses the response to `GET /v3/auth/tokens`. Keystone may quote the token, so no error here quotes the response.
  */
+import { PROJECT_ID } from '../../objects/control-process.ts';
 import type { ProjectGrant } from '../../objects/index.ts';
 import type { KeystoneSettings } from './settings.ts';
 
-export const PROJECT_ID = /^[0-9a-f]{32}$/;
 /** An LDAP directory can supply any text as an id. */
 const USER_ID = /^[^\p{Cc}\p{Cs}]{1,255}$/u;
 const UTC_TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d{1,9})?Z$/;

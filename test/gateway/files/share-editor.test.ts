@@ -1,8 +1,8 @@
 /** The logic of the share dialog against the real gateway. Each editor stands for a tab that has read the share once. */
 import { describe, expect, it } from 'vitest';
 import { peopleOf, readAccess, ShareEditor } from '../../../src/gateway/files/web/sharing/access.ts';
-import { readOtherAccess } from '../../../src/gateway/files/web/sharing/other-access.ts';
 import { parseGroupMembers, parseRecipients } from '../../../src/gateway/files/web/sharing/recipients.ts';
+import { readShownAccess } from '../../../src/gateway/files/web/sharing/shown-access.ts';
 import type { Session } from '../../../src/object-client/protocol.ts';
 import { withSession } from '../../../src/object-client/session.ts';
 import { startGateway } from '../../object-client/support.ts';
@@ -141,10 +141,10 @@ it(
     expect(await linked()).toEqual(['a/b', 'a']);
     await share('a/b/', 'read=other');
     expect(await linked()).toEqual(['a/b']);
-    expect(await readOtherAccess(session, itemOf('a/y'))).toEqual({ warnings: [], hasPublicAcl: false });
+    expect((await readShownAccess(session, itemOf('a/y'))).warnings).toEqual([]);
     await gateway.store({ a: 'file' });
     await gateway.request('POST', 'box', undefined, { 'x-container-read': '.r:*,.rlistings' });
-    expect((await readOtherAccess(session, itemOf('a'))).warnings.join()).toMatch(/viewed by anyone\..*the same name/);
+    expect((await readShownAccess(session, itemOf('a'))).warnings.join()).toMatch(/lets anyone read.*the same name/);
   }),
 );
 
