@@ -58,10 +58,6 @@ function listPaths(container: Container, items: readonly { readonly name: string
   return named.flatMap((each, index) => (index === 0 ? [each] : [', ', each]));
 }
 
-export function listNames(container: Container, items: readonly { readonly name: string }[]): string {
-  return formatPhrase(listPaths(container, items));
-}
-
 export async function findGains(target: Container, check: ArrivalCheck, arrivals: readonly Arrival[]): Promise<Gain[]> {
   const found: Gain[] = [];
   for (const names of inRequests(arrivals)) {
@@ -83,8 +79,8 @@ export function describeLeftovers(target: Container, gains: readonly Gain[]): st
   if (paths.size === 0) return null;
   const names = Array.from(paths, (name) => ({ name }));
   return (
-    `the shares of these empty paths open the new objects: ${listNames(target, names)}; ` +
-    '`archipelago share PATH --revoke` ends a share, and `objects rm --end-shares` does so with a deletion'
+    `the shares of these empty paths open the new objects: ${formatPhrase(listPaths(target, names))}; ` +
+    '`archipelago share PATH --revoke` ends a share'
   );
 }
 

@@ -80,7 +80,10 @@ it('a folder that is hidden from all merges into a shared one, and each file kee
     shares: { 'box/a': 'read=other', 'box/a/hr/': 'read=.none' },
   });
   await mv('box/a/hr', 'box/a/team');
-  expect([await access(), await paths()]).toEqual([before, ['box/a/team/list', 'box/a/team/old/pay', 'box/a/team/pay']]);
+  expect([await access(), await paths()]).toEqual([
+    before,
+    ['box/a/team/list', 'box/a/team/old/pay', 'box/a/team/pay'],
+  ]);
 });
 
 describe('a move into a folder', () => {

@@ -30,9 +30,6 @@ interface CopyOptions extends ChangeOptions, MoveOptions, ArrivalOptions, Replac
 export type { Revisions } from './replacements.ts';
 
 export interface RemoveOptions extends ChangeOptions {
-  /** Also ends the shares that would outlive the deleted objects. */
-  readonly endsShares?: boolean;
-  onWarning?(message: string): void;
   /** The id under which the trash lists the objects. The default is a new one. */
   readonly deletionId?: string;
   /** Receives all names before the first is deleted. */

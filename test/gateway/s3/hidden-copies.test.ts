@@ -124,7 +124,9 @@ describe('a copy that no share can hide is refused', () => {
   const policy = (Effect: string, Resource: string) =>
     JSON.stringify({
       Version: '2012-10-17',
-      Statement: [{ Effect, Principal: { AWS: 'other' }, Action: 's3:GetObject', Resource: `arn:aws:s3:::${Resource}` }],
+      Statement: [
+        { Effect, Principal: { AWS: 'other' }, Action: 's3:GetObject', Resource: `arn:aws:s3:::${Resource}` },
+      ],
     });
   const OPENINGS: Record<string, (world: World) => Promise<unknown>> = {
     'an ACL': ({ must }) => must('POST', 'other', { 'x-container-read': 'other' }),

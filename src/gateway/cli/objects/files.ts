@@ -5,7 +5,7 @@ import { parseListedLocation, parseLocation } from '../../../object-client/locat
 import type { ChangeOptions } from '../../../object-client/objects/change.ts';
 import type { ContainerView, ObjectView } from '../../../object-client/objects/list.ts';
 import type { ClientSession } from '../../../object-client/session.ts';
-import { table, warn } from '../../../terminal/output.ts';
+import { table } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { formatTime } from '../../../terminal/times.ts';
@@ -17,7 +17,6 @@ import { listDeleted } from './trash.ts';
 import { usageFooter } from './usage.ts';
 
 interface ChangeFlags {
-  endShares?: true;
   expose?: true;
   recursive?: true;
   versionId?: string;
@@ -116,12 +115,10 @@ function addChangeCommands(objects: Command, session: CliSession): void {
   addLeaf<ChangeFlags>(objects, session, {
     usage: 'rm <path...>',
     summary: 'Delete objects, folders or a version',
-    details: `Only a bucket with a trash or versioning can undo this. The bucket itself stays. ${CREDENTIALS}`,
-    options: [
-      recursiveOption(),
-      versionOption('permanently delete this version or delete marker'),
-      new Option('--end-shares', 'also end the shares of the path, until it is restored').conflicts('versionId'),
-    ],
+    details:
+      'Only a bucket with a trash or versioning can undo this. The shares and links of the path end, until it is ' +
+      `restored. The bucket itself stays. ${CREDENTIALS}`,
+    options: [recursiveOption(), versionOption('permanently delete this version or delete marker')],
     local: true,
     examples: ['objects rm object:/demo/images/old.raw', 'objects rm object:/demo/photos/2019 --recursive'],
     async run(call) {
@@ -133,10 +130,7 @@ function addChangeCommands(objects: Command, session: CliSession): void {
       const { removeObjects } = await import('../../../object-client/objects/change.ts');
       return removeEach(call, async (path) => {
         const location = parseListedLocation(path);
-        const endsShares = call.options.endShares === true;
-        const deleted = await change('Deleting', call, (gateway, options) =>
-          removeObjects(gateway, location, { ...options, endsShares }),
-        );
+        const deleted = await change('Deleting', call, (gateway, options) => removeObjects(gateway, location, options));
         const text = `Deleted ${plural(deleted, call.options.versionId ? 'version' : 'object')}.`;
         return call.rest.length === 1
           ? { json: { deleted }, text }
@@ -201,15 +195,10 @@ function change(
   work: (gateway: ClientSession, options: ChangeOptions) => Promise<number>,
 ): Promise<number> {
   const progress = progressOf(title, clock, asJson ? 'none' : 'bar', String);
-  const warnings: string[] = [];
-  const onWarning = (warning: string) => void warnings.push(warning);
-  const options = { isRecursive: recursive === true, versionId, onProgress: progress.update, onWarning };
+  const options = { isRecursive: recursive === true, versionId, onProgress: progress.update };
   return interruptible('the command', (signal) =>
     connected(clock, (gateway) => work(gateway, options), signal),
-  ).finally(() => {
-    progress.stop();
-    if (!asJson) warn(warnings);
-  });
+  ).finally(() => progress.stop());
 }
 
 function containerTable(views: readonly ContainerView[]): string {
