@@ -13,6 +13,7 @@ import { checkName, findFreeName, isTaken, refuseTaken, resolvePath, type Spelli
 import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { managesAccount } from '../rights.ts';
 import { labelText } from '../sharing/labels.ts';
+import { useAccess } from './access.ts';
 import { describeItems } from './tasks.tsx';
 import { listReplaceable, runTransfer, type Transfer } from './transfer.tsx';
 
@@ -140,15 +141,19 @@ export async function planTransfer(transfer: Transfer): Promise<void> {
           `${describeItems([folder])} already has ${formatList(conflicts.map(({ entry }) => describeItems([entry])))}.`,
         )}
       </p>
-      <Field
-        label="What should happen?"
-        name="choice"
-        options={[
-          ['both', 'Keep both'],
-          ['skip', 'Skip'],
-          ['replace', effects.size > 1 ? 'Replace files and merge folders' : [...effects][0]!],
-        ]}
+      <ConflictChoice
+        folder={folder}
+        replace={effects.size > 1 ? 'Replace files and merge folders' : [...effects][0]!}
       />
     </FormDialog>,
+  );
+}
+
+/** The editor of one file cannot create another name beside it. */
+function ConflictChoice({ folder, replace }: { folder: Place; replace: string }) {
+  const access = useAccess(folder);
+  const both = !access.isKnown || access.canWrite(folder) ? [['both', 'Keep both'] as const] : [];
+  return (
+    <Field label="What should happen?" name="choice" options={[...both, ['skip', 'Skip'], ['replace', replace]]} />
   );
 }

@@ -13,6 +13,7 @@ import { keepParents, type Step, transferItem } from '../changes.ts';
 import { isTaken } from '../names.ts';
 import type { Place } from '../places.ts';
 import { reportEndedLinks } from '../sharing/folder-links.ts';
+import { labelText } from '../sharing/labels.ts';
 import { askAboutReaders } from '../sharing/readers.tsx';
 import { describeItems, runTask } from './tasks.tsx';
 import { explainFailure, refuseTwins } from './transfer-problems.ts';
@@ -30,10 +31,12 @@ const VERBS = { Move: ['Moving', 'Moved'], Copy: ['Copying', 'Copied'], Rename: 
 /** Stops at the first failure, and offers to continue from there. Never rejects. */
 export async function runTransfer(transfer: Transfer): Promise<void> {
   const { verb, folder, steps, shownFolder = folder.name } = transfer;
-  const items = describeItems(steps.map(({ entry }) => entry));
+  const entries = steps.map(({ entry }) => entry);
+  const items = describeItems(entries);
   const notices = new Set<string>();
   const onNotice = (message: string, plainMessage = message) => notices.add(plainMessage);
   const perform = async (session: Session, onProgress: (done: number, total: number) => void) => {
+    if (verb === 'Move') await keepParents(session, entries);
     for (const [index, step] of steps.entries()) {
       const { entry, name, isDone } = step;
       if (isDone) continue;
@@ -50,15 +53,9 @@ export async function runTransfer(transfer: Transfer): Promise<void> {
       step.isDone = true;
       onProgress(index + 1, steps.length);
     }
-    if (verb === 'Move')
-      await keepParents(
-        session,
-        steps.map(({ entry }) => entry),
-      );
   };
   try {
     const run = () => runTask(`${VERBS[verb][0]} ${items}`, perform);
-    const entries = steps.map(({ entry }) => entry);
     const endedLinks = verb === 'Move' ? await reportEndedLinks(client(), entries, run) : await run().then(() => '');
     const destination = verb === 'Rename' ? `“${steps[0]!.name}”` : describeItems([folder]);
     toast([`${VERBS[verb][1]} ${items} to ${destination}.${endedLinks}`, ...notices].join(' '));
@@ -71,6 +68,11 @@ export async function runTransfer(transfer: Transfer): Promise<void> {
 export async function listReplaceable(folder: Place, { entry: { isFolder }, name }: Step): Promise<Revisions> {
   const container = new Container(client(), folder.account, folder.bucket);
   return container.listRevisions(`${folder.name}${name}${isFolder ? '/' : ''}`, isFolder);
+}
+
+function describeReaders(item: Place, folder: Place): string {
+  const readers = `people who can read ${describeItems([folder])}`;
+  return item.account === folder.account ? readers : `${readers} in the account ${labelText(folder.account)}`;
 }
 
 async function offerToContinue(transfer: Transfer, error: unknown): Promise<void> {
@@ -94,8 +96,8 @@ async function offerToContinue(transfer: Transfer, error: unknown): Promise<void
       title: `Let more people read ${item}?`,
       body: (
         <p>
-          {step.entry.isFolder ? 'Some of it' : 'It'} is hidden from people who can read{' '}
-          {plainText(describeItems([transfer.folder]))}. They would get access.{rest}
+          {step.entry.isFolder ? 'Some of it' : 'It'} is hidden from{' '}
+          {plainText(describeReaders(step.entry, transfer.folder))}. They would get access.{rest}
         </p>
       ),
       action: `${transfer.verb} anyway`,
