@@ -1,14 +1,14 @@
 /** Reports the readers that an upload, a copy or a move would add, and ends the shares of deleted folders. */
+import { findExposure, sourcesAt } from '../sharing/arrivals.ts';
 import type { EndedRevocation } from '../sharing/ended.ts';
-import { isExposedByBucket } from '../sharing/exposure.ts';
 import { admitsUsers, isReservation } from '../sharing/grants.ts';
 import { activeLink, isMovingLink } from '../sharing/links.ts';
 import { folderPrefix, nearestShare } from '../sharing/paths.ts';
 import { describeReaders, describesHidden, findNewReaders, type Location } from '../sharing/readers.ts';
 import type { ContainerContext } from './containers.ts';
-import { enforce, inspectOther, isAllowed, isOwner, type RequestContext } from './context.ts';
+import { enforce, inspectOther, isAllowed, isOwner } from './context.ts';
 import { allowsEffect } from './effects.ts';
-import { CHECKS_A_TURN, checkLengths, type NamedContext, openNames, policyChange, rightsAt } from './moves.ts';
+import { CHECKS_A_TURN, checkLengths, type NamedContext, openNames, rightsAt } from './moves.ts';
 import { takeTurn } from './pacing.ts';
 import { enforcePossibleWrite } from './possible-rights.ts';
 import { ObjectError } from './types.ts';
@@ -91,9 +91,8 @@ function gainOf(
     if (grant === null) return isMovingLink(link) || activeLink(link, target.wallMs) !== null;
     return action !== 'move' || !isReservation(grant);
   });
-  const headersOf = ({ found }: RequestContext) => found.container?.headers ?? {};
   const isOpenBucket =
-    isHidden && isExposedByBucket(source!.end, [headersOf(source!), headersOf(target)], policyChange(source!, target));
+    source !== null && findExposure(sourcesAt(source.end, target.end), target.end)?.cause === 'bucket';
   const hasNewReaders = readers.length > 0 || isOpenBucket;
   const own = find(target.resource.name);
   const isAdmin = isOwner(target) && allowsEffect(target, 'read-access');

@@ -1,10 +1,8 @@
 /** The entries with which a move reserves the new path of a share, and keeps its old path closed. See ADR 57. */
 import { hash } from 'node:crypto';
-import { aclOf } from '../core/headers.ts';
-import type { Headers } from '../core/records.ts';
 import { admitsUsers, type Grant, isReservation, NO_GRANT, RESERVED } from './grants.ts';
 import { nearestShare, type SharedPath } from './paths.ts';
-import { accessIn, addsReaders, isHidden, type Location, linkedPathsAt } from './readers.ts';
+import { accessIn, addsReaders, type Location, linkedPathsAt } from './readers.ts';
 
 /**
  * Stays at the old path of a moved or deleted share. Unlike a user's own `.none`, it yields to a share that moves or
@@ -79,17 +77,3 @@ export function withArrival(present: SharedPath, { grants, link, isFolder }: Sha
 /** Whether a move would carry shares or links out of the reach of a Deny that limits them. */
 export const escapesDeny = (from: MoveEnd, { losesDeny }: PolicyChange): boolean =>
   losesDeny && (grantsAt(from).some(admitsUsers) || linkedPathsAt(from).length > 0);
-
-/** Whether an ACL or a policy would expose the object. No share can prevent that. */
-export function isExposedByBucket(from: MoveEnd, [before, after]: readonly [Headers, Headers], policy: PolicyChange) {
-  const grants = grantsAt(from);
-  // The shares and links move along, and the Deny that limits them does not.
-  if (policy.losesDeny && (grants.some(admitsUsers) || linkedPathsAt(from).length > 0)) return true;
-  if (!isHidden(from)) return false;
-  const known = aclOf(before, 'read');
-  const isNew = (entry: string) =>
-    entry !== '' && !known.includes(entry) && (entry.startsWith('.') || accessIn(grants, entry) === null);
-  const listing = after['x-container-canned-acl'] ?? 'private';
-  const opensListing = listing !== 'private' && listing !== before['x-container-canned-acl'];
-  return policy.addsAllow || opensListing || aclOf(after, 'read').some(isNew);
-}
