@@ -17,7 +17,6 @@ it.each([
   ['objects trash object:/demo/box 30d', /box_segments/],
   ['objects restore object:/demo/box/a/x', /trash=$/],
   ['objects ls', /usage/],
-  ['objects mv object:/demo/box/a object:/demo/box/b', /trash=list/],
 ])('`%s` warns of a failed check, but not of a denied one', async (line, pattern) => {
   for (const injected of [403, 500]) {
     const { fail, run, request } = await start();

@@ -43,8 +43,18 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
         throw invalid('to must not be empty, and needs name and deletion.');
       if (to?.endsWith('/') && !nameIn(query, 'name').endsWith('/'))
         throw invalid('to must not end with a slash, because a file would look like a folder.');
-      const options = { atMs, sinceMs, mayExpose, to, keepsAccess: flagIn(query, 'keep-access') };
+      const options = { atMs, sinceMs, mayExpose, to, returnsAccess: flagIn(query, 'keep-access', true) };
       return core.restoreFromTrash(context, selectionIn(query), options).then(pageResponse);
+    },
+  },
+  revert: {
+    method: 'POST',
+    parameters: ['name', 'version', 'from'],
+    async run(context, query) {
+      const [name, version] = [nameIn(query, 'name'), core.parseLimit(query.get('version') ?? '')];
+      if (name === '' || !version) throw invalid('revert needs name, and version as a number.');
+      await core.revertObject(context, name, { name: nameIn(query, 'from') || name, version });
+      return json({});
     },
   },
   empty: {
@@ -64,7 +74,8 @@ export function handleTrash({ method, query }: SwiftRequest, context: core.Reque
   const given = query.get('trash');
   if (given === null || (name !== null && (method === 'GET' || method === 'HEAD'))) return null;
   if (container === null || name !== null) throw invalid('?trash needs the URL of a bucket.');
-  if (!Object.hasOwn(OPERATIONS, given)) throw invalid('?trash takes no value, or set, list, restore or empty.');
+  if (!Object.hasOwn(OPERATIONS, given))
+    throw invalid('?trash takes no value, or set, list, restore, revert or empty.');
   const operation = OPERATIONS[given]!;
   if (method !== operation.method) return notAllowed([operation.method]);
   const known = ['trash', 'format', ...operation.parameters];
@@ -123,8 +134,8 @@ function timeIn(query: URLSearchParams, parameter: string): number | undefined {
   throw invalid(`${parameter} must be a time in UTC, as in 2026-01-31T12:00:00Z or 2026-01-31T12:00:00.250Z.`);
 }
 
-function flagIn(query: URLSearchParams, parameter: string): boolean {
-  const given = query.get(parameter) ?? 'false';
+function flagIn(query: URLSearchParams, parameter: string, byDefault = false): boolean {
+  const given = query.get(parameter) ?? String(byDefault);
   if (given !== 'true' && given !== 'false') throw invalid(`${parameter} must be true or false.`);
   return given === 'true';
 }

@@ -10,6 +10,18 @@ import type { Headers, ObjectRecord, StaticTotals } from './records.ts';
 /** Stored with the object's metadata. Version 0.3.0 never stored it. */
 export const MANIFEST_HEADER = 'x-object-manifest';
 
+/** Marks a dynamic manifest that was stored before its segments. Any other one without segments has lost them. */
+export const NO_SEGMENTS_HEADER = 'x-object-manifest-began-empty';
+
+const SEGMENTS_SUFFIX = '_segments';
+
+/** Returns the bucket in which Swift clients store the segments of a bucket's large objects. */
+export const segmentBucketOf = (bucket: string): string => bucket + SEGMENTS_SUFFIX;
+
+/** The inverse of `segmentBucketOf`. Returns null for any other name. */
+export const manifestBucketOf = (bucket: string): string | null =>
+  (bucket.endsWith(SEGMENTS_SUFFIX) && bucket.slice(0, -SEGMENTS_SUFFIX.length)) || null;
+
 /** The first three are Swift's defaults, which its clients expect. */
 export const MANIFEST_LIMITS = {
   /** The segments of one static manifest that are objects. */

@@ -17,7 +17,7 @@ import { readAccount } from './replace-object.ts';
 import { withRevocations, withRevocationsOf } from './revocations.ts';
 import { indexGroups, isFenced } from './sharing/share-steps.ts';
 import type { Step } from './step.ts';
-import { inheritRetention } from './trash/steps.ts';
+import { followManifests, followVersioning } from './trash/retentions.ts';
 
 export function changeAccount(
   step: Step,
@@ -88,7 +88,8 @@ export function changeContainer(
   const record = withRevocations(clock, after, revoked);
   step.put(containerEntry(key, wantsClaim ? claimName(step, place, record) : record));
   if (isNew) countContainer(step, clock, account, 1);
-  if (isNew && isVersioning === undefined) inheritRetention(step, place);
+  if (isVersioning !== undefined && !isCopied) followVersioning(step, place, before);
+  followManifests(step, place);
   return { isNew };
 }
 

@@ -68,9 +68,13 @@ export function unlinkVersion(step: Step, key: ObjectKey, record: ObjectRecord):
     changeTarget(step, key, movedTo, { movedFrom });
   } else {
     sources.update(withoutTarget(source));
-    chargeMarker(sources, marker);
+    // The source has the last copy of the content, and is charged for it, so the trash must list it.
+    const move = sources.get(marker);
+    if (move !== null) sources.update(asDeletion(move));
   }
 }
+
+const asDeletion = ({ isMoved: _, ...marker }: ObjectRecord): ObjectRecord => withoutTarget(marker);
 
 function chargeMarker(old: OldVersions, number: number): void {
   const marker = old.get(number);

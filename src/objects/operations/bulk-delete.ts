@@ -5,6 +5,7 @@ import type { DeleteTarget, Refusal, Refused } from '../calls.ts';
 import type { DeletionLabel } from '../core/moves.ts';
 import { keyAllows } from '../policy/restrictions.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
+import { withSegmentsOfAll } from './large/deletion.ts';
 import { runBulkChange } from './pacing.ts';
 import { hasPolicy } from './policy-lookups.ts';
 import { ObjectError } from './types.ts';
@@ -25,7 +26,8 @@ export async function deleteMany(
   label?: DeletionLabel,
 ): Promise<({ readonly refused: Refusal | 'forbidden' } | null)[]> {
   enforce(context, 'administer', 'bulk-delete');
-  return runBulkChange(context, targets.length, () => deleteAllowed(context, targets, progress, label));
+  const remove = () => deleteAllowed(context, targets, progress, label);
+  return runBulkChange(context, targets.length, () => withSegmentsOfAll(context, { deletion: label, targets }, remove));
 }
 
 async function deleteAllowed(

@@ -8,10 +8,11 @@ import { type Conditions, evaluateConditions, exactTime } from '../core/conditio
 import { type MetadataChange, mergeMetadata, metadataOfCopy } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import { isLocked } from '../core/locks.ts';
-import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
+import { isManifest, MANIFEST_HEADER, NO_SEGMENTS_HEADER } from '../core/manifests.ts';
 import { isKept } from '../core/versions.ts';
 import { openOther } from './context.ts';
 import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './effects.ts';
+import { manifestHeaders } from './large/dynamic.ts';
 import { enforceRenewal } from './large/reach.ts';
 import { commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
 import { existingRecord } from './own-content.ts';
@@ -41,9 +42,13 @@ async function update(context: ObjectContext, describe: () => Update): Promise<R
   const { core, resource, found } = context;
   const record = existingRecord(context);
   const { slo, attributes: { tags, isPublic } = {} } = record;
-  const described = describe();
-  const { headers } = mergeMetadata({ ...described, isFresh: !described.isMerge }, record);
+  const requested = describe();
+  const { headers } = mergeMetadata({ ...requested, isFresh: !requested.isMerge }, record);
   const keepsContent = headers[MANIFEST_HEADER] === record.headers[MANIFEST_HEADER];
+  const mark = keepsContent
+    ? record.headers[NO_SEGMENTS_HEADER] && { [NO_SEGMENTS_HEADER]: 'true' }
+    : { [NO_SEGMENTS_HEADER]: '', ...(await manifestHeaders(context, headers)) };
+  const described = { ...requested, headers: { ...requested.headers, ...mark } };
   // Other content inherits the tags and the ACL, which an upload would have to set.
   const attributes = keepsContent ? {} : { ...(tags && { tags }), ...(isPublic && { isPublic }) };
   enforceWrite(context, { ...described, attributes });

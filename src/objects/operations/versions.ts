@@ -7,13 +7,16 @@
 import { LISTED_AT_ONCE, type ListedVersion, type Removed } from '../calls.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { ListQuery, Subdirectory } from '../core/listing.ts';
+import { isManifest } from '../core/manifests.ts';
 import { hasId, idOf, numberOf, type VersionId } from '../core/versions.ts';
 import type { Permission } from '../policy/permissions.ts';
 import { type ContainerContext, getContainer } from './containers.ts';
 import { enforce, enforceListing, isAllowed, isVirtual, type RequestContext, withConditionValues } from './context.ts';
+import { allowsEffect } from './effects.ts';
 import { bypassOf } from './locks.ts';
 import { getObject, type ObjectContext } from './objects.ts';
 import { readPages } from './pacing.ts';
+import { restoreSegments } from './trash/segments.ts';
 import { ObjectError, unlessRefused } from './types.ts';
 
 /** The most versions that `versionsOf` returns. */
@@ -61,8 +64,32 @@ export async function deleteVersion(
   requestsBypass = false,
 ): Promise<Removed> {
   await enforceOnVersion(context, version, 's3:DeleteObjectVersion');
+  await restoreSegmentsBelow(context, version);
   const removal = { ...context.resource, version, conditions, ...bypassOf(context, requestsBypass) };
   return unlessRefused(await context.core.index.removeVersion(removal));
+}
+
+/** Must precede a request that makes an old version current. Returns null unless that is a manifest. */
+export async function restoreSegmentsOf(context: ObjectContext, version: VersionId) {
+  const { core, resource, found } = context;
+  const object = await core.index.findVersion({ ...resource, version });
+  if (object === null || !isManifest(object) || !allowsEffect(context, 'write')) return null;
+  return restoreSegments({ ...context, found: { ...found, object } }).catch((error: unknown) => {
+    // The request itself decides whether its client needs a right to the segments.
+    if (error instanceof ObjectError) return null;
+    throw error;
+  });
+}
+
+/** The deletion of a name's newest version makes its predecessor current. */
+async function restoreSegmentsBelow(context: ObjectContext, version: VersionId): Promise<void> {
+  const { core, resource, found } = context;
+  if (found.container?.versioning === undefined || (found.object !== null && !hasId(found.object, version))) return;
+  const { account, container, name } = resource;
+  const { rows } = await core.index.versions({ account, container, query: versionsQuery(name, 2) });
+  const [newest, previous] = rows.filter((row) => 'name' in row);
+  if (previous !== undefined && hasId(newest!, version) && (previous.isDynamic || previous.sloEtag !== undefined))
+    await restoreSegmentsOf(context, numberOf(previous));
 }
 
 /** Authorizes the listing, and returns the function that lists. `versionMarker` refers to the name in `marker`. */

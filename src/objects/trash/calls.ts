@@ -51,6 +51,8 @@ export interface RestorableVersion extends Undeletion, Candidate, Pick<ObjectRec
   /** Present if the request has `deletions`. */
   readonly deletion?: DeletionMark;
   readonly isSnapshot?: true;
+  /** A move has left the name since this version. */
+  readonly hasMoved?: true;
   /** See `lostShare`. */
   readonly lostShare: string | null;
   /** The `readers` of its delete marker, or empty. Absent if it was only overwritten. */
@@ -77,6 +79,12 @@ export type UndeleteResult = false | Refused | RestoredAccess;
 /** The charged size of a purged version, `locked`, or null for a delete marker and for a version that is spared. */
 export type PurgeResult = number | 'locked' | null;
 
+/** Both are prefixes: empty, or with a slash at the end. */
+export interface FolderRename {
+  readonly from: string;
+  readonly to: string;
+}
+
 export interface TrashCalls {
   /** Null turns the trash off. */
   changeRetention(
@@ -86,6 +94,8 @@ export interface TrashCalls {
   restorableVersions(
     request: TrashRange & {
       readonly atMs?: number | undefined;
+      /** Instead of `atMs`: this old version of the one selected name. Version 0.7.0 ignores it. */
+      readonly version?: number;
       readonly isShallow?: boolean;
       /**
        * Instead of `atMs`: the last version of each deleted file, whatever has become of its name, of only the
@@ -102,6 +112,13 @@ export interface TrashCalls {
       readonly access: Omit<RestoreTerms, 'mayExpose'>;
     },
   ): Promise<UndeleteResult[]>;
+  /** Needs `trashFollowsNames`. The targets must have different names. */
+  moveDeletions(
+    request: ContainerName &
+      FolderRename & { readonly targets: readonly (NamedNumber & { readonly marker: number })[] },
+  ): Promise<null>;
+  /** Needs `trashFollowsNames`. Refuses with `unmet` a version that only a copy can restore. */
+  revertObject(request: ContainerName & { readonly name: string; readonly from: NamedNumber }): Promise<Refused | null>;
   /** Lists the versions of each name from the oldest one. */
   purgeableVersions(
     request: TrashRange &
@@ -121,7 +138,7 @@ export interface TrashCalls {
   ): Promise<PurgeResult[]>;
 }
 
-/** `index/trash/deletions.ts` has the terms. The optional fields need `isByRun`. */
+/** `index/trash/deletions.ts` has the terms. `end` and `former` need `isByRun`. */
 export interface PurgeTarget extends NamedNumber {
   readonly end?: number;
   /** The end of the run from which a move has brought this version. */

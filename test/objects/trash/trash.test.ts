@@ -193,13 +193,13 @@ describe('a restore', () => {
     expect([(await restore(`&at=${at}`)).skipped[0].reason, await read('a')]).toEqual(['versioning-suspended', 'new']);
   });
 
-  it('revives no link, share, public ACL or expiry', async () => {
+  it('revives no public ACL or expiry, and on request no link or share', async () => {
     const { put, remove, restore, objects, other, keyLetters } = await newTrash();
     await put('a', 'text', { 'x-object-public': 'true', 'x-object-sharing': 'read=other', 'x-delete-after': '60' });
     await objects.changeAttributes({ ...BOX, name: 'a', change: { isPublic: true } });
     expect(keyLetters()).toMatch(/p.*x.*y/);
     await remove('a');
-    expect(await restore()).toMatchObject({ restored: 1 });
+    expect(await restore('&keep-access=false')).toMatchObject({ restored: 1 });
     expect(keyLetters()).not.toMatch(/[pxy]/);
     expect((await other('GET', '/box/a')).status).toBe(403);
   });
@@ -224,7 +224,7 @@ describe('a restore', () => {
       expect(await restore()).toMatchObject({ restored: 0 });
       await remove('notes/private/a');
       for (const query of ['', `&at=${at}`])
-        expect((await restore(query)).skipped).toMatchObject([{ reason: 'would-expose', path: 'notes/private' }]);
+        expect((await restore(query)).skipped).toMatchObject([{ reason: 'would-expose', path: 'notes' }]);
       expect(await restore('&expose=true')).toMatchObject({ restored: 1 });
     },
   );

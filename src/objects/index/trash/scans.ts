@@ -2,19 +2,24 @@
  * Pages through the old versions of a bucket. The work for a page is bounded, however many versions a name has. A scan
  * only selects candidates: the step that changes one reads its name again.
  */
-import { isDeepStrictEqual } from 'node:util';
 import type { Table, TableEntry } from '../../../mapper/index.ts';
 import type { Request } from '../../calls.ts';
 import { type ObjectKey, objectKey, objectsOf, placeOf, prefixEnd } from '../../core/keys.ts';
 import type { Subdirectory } from '../../core/listing.ts';
 import { isManifest } from '../../core/manifests.ts';
-import type { NamedNumber } from '../../core/moves.ts';
 import type { ObjectRecord } from '../../core/records.ts';
-import { numberOf } from '../../core/versions.ts';
+import { hasSameState, numberOf, writtenAt } from '../../core/versions.ts';
 import { candidateOf } from '../../lifecycle/rules.ts';
 import { objectOf } from '../../object-codec.ts';
 import { sharedPathOf } from '../../sharing/records.ts';
-import type { DeletionMark, PurgeScope, RestorableVersion, TrashPage, TrashRange } from '../../trash/calls.ts';
+import type {
+  DeletionMark,
+  PurgeScope,
+  PurgeTarget,
+  RestorableVersion,
+  TrashPage,
+  TrashRange,
+} from '../../trash/calls.ts';
 import { historyKey, historyOf, oldVersionOf, VERSIONS, type VersionHistory, versionKey } from '../../version-codec.ts';
 import { lostShare, shareKeysOf } from './markers.ts';
 
@@ -88,7 +93,11 @@ async function sliceOf(table: Table, key: ObjectKey, entries: readonly TableEntr
 const NOTHING = { indexes: [], mayHaveOlder: false };
 
 /** Returns the positions of the wanted versions in the slice. */
-function selectVersions({ newest, versions }: NameSlice, { atMs, deletions }: ScanRequest) {
+function selectVersions({ newest, versions }: NameSlice, { atMs, deletions, version: number }: ScanRequest) {
+  if (number !== undefined) {
+    const index = versions.findIndex((each) => numberOf(each) === number);
+    return index === -1 ? { indexes: [], mayHaveOlder: true } : { indexes: [index], mayHaveOlder: false };
+  }
   if (deletions !== undefined) {
     if (deletions === 'latest' && !newest.isMarker) return NOTHING;
     const indexes = [...versions.keys()].filter((index) => {
@@ -103,7 +112,7 @@ function selectVersions({ newest, versions }: NameSlice, { atMs, deletions }: Sc
   const index = versions.findIndex((each) => (atMs === undefined ? !each.isMarker : writtenAt(each) <= atMs));
   if (index === -1) return { indexes: [], mayHaveOlder: true };
   const version = versions[index]!;
-  const isCurrent = !newest.isMarker && isDeepStrictEqual(stateOf(version), stateOf(newest));
+  const isCurrent = !newest.isMarker && hasSameState(version, newest);
   return version.isMarker || isCurrent ? NOTHING : { indexes: [index], mayHaveOlder: false };
 }
 
@@ -130,6 +139,7 @@ async function describeVersion(
     newest: numberOf(newest),
     current: current && { etag: current.etag, modifiedAtMs: current.modifiedAtMs },
     isManifest: isManifest(version),
+    ...(newer.some(({ isMoved }) => isMoved) && { hasMoved: true }),
     ...(version.snapshot && { isSnapshot: true }),
     ...(deletions && { deletion: markOf(key, deletion) }),
     lostShare: lostShare(
@@ -152,17 +162,17 @@ export const deletionIdOf = (marker: ObjectRecord): string => marker.deletion?.i
 export async function purgeableVersions(
   table: Table,
   request: Request<'purgeableVersions'>,
-): Promise<TrashPage<NamedNumber>> {
+): Promise<TrashPage<PurgeTarget>> {
   const { start, end, position, cursorOf } = rangeOf(request);
   const { entries, next } = await table.scan({ from: start, to: position ?? end, limit: PAGE_ENTRIES, reverse: true });
-  const rows: NamedNumber[] = [];
+  const rows: PurgeTarget[] = [];
   let characters = 0;
   for (const [name, group] of Map.groupBy(entries, ({ key }) => placeOf(key).name)) {
     if (!isPurgeable(await newestOf(table, placeOf(group[0]!.key)), request)) continue;
     for (const entry of group) {
       const version = oldVersionOf(entry);
       if (version === null) continue;
-      rows.push({ name, version: numberOf(version) });
+      rows.push({ name, version: numberOf(version), ...(isManifest(version) && { isManifest: true }) });
       characters += JSON.stringify(rows.at(-1)).length;
       if (characters > PAGE_CHARACTERS) return { rows, next: cursorOf(entry.key) };
     }
@@ -176,13 +186,6 @@ export function isPurgeable(newest: ObjectRecord | null, { horizon }: PurgeScope
 }
 
 export const isDeletion = ({ isMarker, isMoved }: ObjectRecord): boolean => isMarker === true && !isMoved;
-
-const writtenAt = ({ writtenAtMs, modifiedAtMs }: ObjectRecord): number => writtenAtMs ?? modifiedAtMs;
-
-/** What a copy has in common with its source. Each copy of a snapshot has its own ETag. */
-function stateOf({ snapshot, slo, etag, size, contentType, headers }: ObjectRecord) {
-  return [slo ?? [size, snapshot === null ? etag : snapshot.root], contentType, { ...headers }];
-}
 
 export async function newestOf(table: Table, key: ObjectKey): Promise<ObjectRecord | null> {
   const { marker } = historyOf(await table.get(historyKey(key)));

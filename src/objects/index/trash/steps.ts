@@ -1,8 +1,5 @@
 /** The steps that set a retention, undelete and purge. Each name has a step of its own. */
-import { hash } from 'node:crypto';
-import { ArchipelagoError } from '../../../base/index.ts';
 import type { Attempt, Refused, Request } from '../../calls.ts';
-import { containerEntry, containerOf } from '../../codec.ts';
 import { mergeAttributes } from '../../core/attributes.ts';
 import { configurationKey, containerKey, type ObjectKey } from '../../core/keys.ts';
 import { isLocked } from '../../core/locks.ts';
@@ -10,60 +7,30 @@ import { chargedBytes } from '../../core/moves.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import { numberOf } from '../../core/versions.ts';
 import { describesHidden } from '../../sharing/readers.ts';
-import type { ContainerName } from '../../sharing/records.ts';
 import type { PurgeResult, UndeleteResult, Undeletion } from '../../trash/calls.ts';
-import { decodeRetention, encodeRetention } from '../../trash/retention.ts';
 import { historyKey, versionKey } from '../../version-codec.ts';
-import { changeConfiguration, readConfiguration } from '../buckets/bucket-steps.ts';
 import { linkMove } from '../move-links.ts';
 import type { ObjectService } from '../object-service.ts';
 import { OldVersions } from '../old-versions.ts';
 import { enforceAccountQuota, enforceContainerQuota } from '../quotas.ts';
 import { partOf } from '../receipts.ts';
 import { bury, objectKeys, readAccount, readObject, replaceObject, setCurrent } from '../replace-object.ts';
+import { traceFile } from '../sharing/file-traces.ts';
 import type { Step } from '../step.ts';
+import { successorOf } from './relocations.ts';
 import { restoreAccess } from './restored-access.ts';
+import { setRetention } from './retentions.ts';
 import { isDeletion, isPurgeable } from './scans.ts';
 
 const UNSHARED = { returned: 0, isWidened: false };
 
 export function changeRetention(
   { steps }: ObjectService,
-  { retentionMs, isConfirmed, ...place }: Request<'changeRetention'>,
+  request: Request<'changeRetention'>,
   attempt: Attempt | null,
 ): Promise<Refused | null> {
-  const key = containerKey(place.account, place.container);
-  return steps.run<Refused | null>(attempt, [key, configurationKey('lifecycleTrash', place)], (step) => {
-    const before = containerOf(step.get(key));
-    if (before === null) return { refused: 'no-container' };
-    // Versioning stays enabled: after a suspension, an upload would replace a `null` version in the trash.
-    if (retentionMs === null) return changeConfiguration(step, { ...place, kind: 'lifecycleTrash', text: null });
-    if (before.versions && !isConfirmed && retentionMs < (retentionOf(step, place) ?? Number.POSITIVE_INFINITY))
-      return { refused: 'needs-confirmation' };
-    step.put(containerEntry(key, { ...before, versioning: 'enabled' }));
-    return changeConfiguration(step, { ...place, kind: 'lifecycleTrash', text: encodeRetention(retentionMs) });
-  });
-}
-
-/** Swift clients create `BUCKET_segments` unasked, and delete the data of a large object there. */
-export function inheritRetention(step: Step, place: ContainerName): void {
-  const container = /^(.+)_segments$/s.exec(place.container)?.[1];
-  const retentionMs = container === undefined ? null : retentionOf(step, { ...place, container });
-  if (retentionMs === null) return;
-  const key = containerKey(place.account, place.container);
-  step.put(containerEntry(key, { ...containerOf(step.get(key))!, versioning: 'enabled' }));
-  changeConfiguration(step, { ...place, kind: 'lifecycleTrash', text: encodeRetention(retentionMs) });
-}
-
-function retentionOf(step: Step, place: ContainerName): number | null {
-  try {
-    const stored = readConfiguration(step, { ...place, kind: 'lifecycleTrash' });
-    return stored && decodeRetention(stored.text);
-  } catch (error) {
-    // A lost retention deletes nothing, and the user must be able to replace it.
-    if (error instanceof ArchipelagoError && error.code === 'corrupt') return null;
-    throw error;
-  }
+  const keys = [containerKey(request.account, request.container), configurationKey('lifecycleTrash', request)];
+  return steps.run(attempt, keys, (step) => setRetention(step, request));
 }
 
 /** Needs no quota, unless the version has moved. `version-removal.ts` explains why a scanned predecessor is valid. */
@@ -72,13 +39,14 @@ export function undelete(
   { targets, mayExpose, access, ...place }: Request<'undelete'>,
   attempt: Attempt | null,
 ): Promise<UndeleteResult[]> {
-  const undeleteOne = ({ name, version, markers, insertions, move }: Undeletion, index: number) => {
+  const undeleteOne = async ({ name, version, markers, insertions, move }: Undeletion, index: number) => {
     const [key, to] = [
       { ...place, name },
       { ...place, name: move?.to ?? name },
     ];
     const numbers = [version, ...(move ? [move.marker] : markers)];
     const keys = [...objectKeys(key), historyKey(key), historyKey(to), ...numbers.map((each) => versionKey(key, each))];
+    const trace = await traceFile(service.options.table, key, version);
     return service.onObject<UndeleteResult>(to, partOf(attempt, index), keys, (step, state) => {
       const old = new OldVersions(step, key);
       const [record, marker, { history }] = [old.get(version), old.get(numbers.at(-1)!), old];
@@ -90,7 +58,7 @@ export function undelete(
       // Ended access belongs to the old name.
       const terms = { ...access, mayExpose, ...(to.name !== name && { rights: undefined }) };
       const isShared = state.container?.hasShares || describesHidden(marker.readers ?? '');
-      const restored = isShared ? restoreAccess(step, service.clock, to, marker, terms) : UNSHARED;
+      const restored = isShared ? restoreAccess(step, service.clock, to, marker, terms, trace) : UNSHARED;
       if ('exposedBy' in restored) return restored;
       if (move) moveDeleted(service, step, key, record, move);
       else removeMarkers(service, step, key, record, markers);
@@ -126,16 +94,9 @@ function moveDeleted(
   record: ObjectRecord,
   { marker, to: name }: NonNullable<Undeletion['move']>,
 ): void {
-  const { attributes, pausedDeleteAt: _, ...content } = record;
-  const target = replaceObject(service, step, readObject(step, { ...key, name }, service.clock), {
-    ...content,
-    ...mergeAttributes(undefined, attributes?.tags && { tags: attributes.tags }),
-    // A marker becomes a move only once.
-    upload: hash('md5', `${record.upload}/${marker}`, 'base64url'),
-    firstUpload: record.firstUpload ?? record.upload,
-    modifiedAtMs: service.clock.wallMs(),
-    deleteAt: null,
-  });
+  // A marker becomes a move only once.
+  const successor = { ...successorOf(record, marker), modifiedAtMs: service.clock.wallMs() };
+  const target = replaceObject(service, step, readObject(step, { ...key, name }, service.clock), successor);
   step.grow();
   linkMove(step, key, numberOf(record), marker, { name, version: numberOf(target!) });
 }

@@ -9,14 +9,23 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import { LISTED_AT_ONCE, type ListedObject } from '../../calls.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { listRows } from '../../core/listing.ts';
-import { type ByteRange, MANIFEST_HEADER, MANIFEST_LIMITS, md5Of, parseDynamicManifest } from '../../core/manifests.ts';
-import type { ObjectRecord } from '../../core/records.ts';
+import {
+  type ByteRange,
+  MANIFEST_HEADER,
+  MANIFEST_LIMITS,
+  md5Of,
+  NO_SEGMENTS_HEADER,
+  parseDynamicManifest,
+} from '../../core/manifests.ts';
+import type { Headers, ObjectRecord } from '../../core/records.ts';
 import type { Segment } from '../../data/stored-object.ts';
 import { objectsIn } from '../../packed-list.ts';
 import { type Reader, readerOf } from '../../sharing/grants.ts';
-import { isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
+import { enforce, isFiltered, isVirtual, openOther, type RequestContext, withConditionValues } from '../context.ts';
 import { readPages } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
+import { type ManifestTime, pastSegments } from './past-segments.ts';
+import { withSegmentRights } from './recipients.ts';
 import { enforceSegmentBucket, overlap, SegmentError, SegmentWalk, tooManySegments } from './segments.ts';
 import { findWriter } from './writer.ts';
 
@@ -30,17 +39,47 @@ interface Page {
 
 type ListPage = (marker: string, limit: number) => Promise<ListedObject[]>;
 
-export async function openDynamic(opened: RequestContext<ObjectKey>, manifest: ObjectRecord) {
+/** A dynamic large object that had segments, and has none now. */
+export class LostSegments extends SegmentError {}
+
+/** Returns the headers that a client's write must add, so that a manifest may precede its segments. */
+export async function manifestHeaders(
+  { core, resource }: RequestContext<ObjectKey>,
+  headers: Headers,
+): Promise<Headers> {
+  const target = parseDynamicManifest(headers[MANIFEST_HEADER] ?? '');
+  if (target === null) return {};
+  const { container, prefix } = target;
+  const query = { prefix, marker: '', limit: 2, delimiter: '', endMarker: '', reverse: false };
+  const rows = objectsIn(await core.index.objects({ account: resource.account, container, query }));
+  const isEmpty = rows.every((row) => 'name' in row && container === resource.container && row.name === resource.name);
+  return { [NO_SEGMENTS_HEADER]: isEmpty ? 'true' : '' };
+}
+
+/** `time` is null for a current manifest. */
+export async function openDynamic(
+  opened: RequestContext<ObjectKey>,
+  manifest: ObjectRecord,
+  time: ManifestTime | null,
+) {
   const header = manifest.headers[MANIFEST_HEADER]!;
   const target = parseDynamicManifest(header);
   if (target === null) throw new ArchipelagoError('corrupt', `the stored manifest header ${header} is invalid`);
   const { container, prefix } = target;
   enforceSegmentBucket(opened, container);
   const reader = opened.core.virtual.has(container) ? await withViewOf(manifest, opened) : opened;
-  const list = await authorizeListing(reader, container, prefix);
-  const { pages, ...totals } = await survey(reader, list);
+  const list = await withSegmentRights(reader, manifest, container, (lister) => authorizeListing(lister, target, time));
+  const { pages, count, ...totals } = await survey(reader, list);
+  // A manifest below its own prefix is listed as a segment.
+  const isListed = container === reader.resource.container && reader.resource.name.startsWith(prefix);
+  if (totals.size === 0 && count <= Number(isListed) && !manifest.headers[NO_SEGMENTS_HEADER])
+    throw new LostSegments(
+      reader.resource,
+      'is a large object whose segments are all gone',
+      'restore them from the trash of their bucket, or upload the object again',
+    );
   async function* segments(wanted: ByteRange): AsyncGenerator<Segment> {
-    const walk = new SegmentWalk(reader, manifest);
+    const walk = new SegmentWalk(reader, manifest, time !== null);
     let pageOffset = 0;
     for (const page of pages) {
       let offset = pageOffset;
@@ -69,7 +108,11 @@ async function withViewOf(manifest: ObjectRecord, reader: RequestContext<ObjectK
   return { ...reader, principal: { ...principal, identity: { ...identity, isOperator } } };
 }
 
-async function authorizeListing(reader: RequestContext, container: string, prefix: string): Promise<ListPage> {
+async function authorizeListing(
+  reader: RequestContext,
+  { container, prefix }: { readonly container: string; readonly prefix: string },
+  time: ManifestTime | null,
+): Promise<ListPage> {
   const { core, principal, resource } = reader;
   const { account } = resource;
   // A temporary URL cannot list a container, but may use the segments wherever its key could have signed for them.
@@ -80,6 +123,15 @@ async function authorizeListing(reader: RequestContext, container: string, prefi
   const rows =
     isVirtual(core, opened.resource) && (await core.virtual.objects(account, container, principal.identity!));
   if (!rows && opened.found.container === null) throw new ObjectError('no-container');
+  if (time !== null && opened.found.container?.versioning !== undefined) {
+    enforce(opened, 'administer', 's3:ListBucketVersions');
+    return async (marker, limit) => {
+      const page: ListedObject[] = [];
+      for await (const row of pastSegments(core, { account, container }, { prefix, marker }, time))
+        if (page.push(row) >= limit) break;
+      return page;
+    };
+  }
   return async (marker, limit) => {
     const query = { prefix, marker, limit, delimiter: '', endMarker: '', reverse: false };
     const list = async (more = {}) => objectsIn(await core.index.objects({ account, container, query, ...more }));
@@ -114,7 +166,7 @@ async function survey(reader: RequestContext<ObjectKey>, list: ListPage) {
     marker = rows.at(-1)?.name ?? marker;
     return rows.length >= LISTED_AT_ONCE;
   });
-  return { pages, size, etag: hash.digest('hex') };
+  return { pages, count, size, etag: hash.digest('hex') };
 }
 
 const digestOf = (rows: readonly ListedObject[]): string => md5Of(rows.map((row) => `${row.etag} ${row.bytes}`).join());

@@ -1,4 +1,4 @@
-/** Turns a manifest into the object that its segments form. A manifest grants no access to them. */
+/** Turns a manifest into the object that its segments form. A manifest alone grants no access to them. */
 
 import { type Conditions, exactTime } from '../../core/conditions.ts';
 import type { ObjectKey } from '../../core/keys.ts';
@@ -10,6 +10,7 @@ import { NOT_LOOKED_UP, type ObjectCore, type RequestContext } from '../context.
 import { ownContentOf } from '../own-content.ts';
 import { ObjectError } from '../types.ts';
 import { openDynamic } from './dynamic.ts';
+import { timeOfManifest } from './past-segments.ts';
 import { SegmentError, SegmentWalk } from './segments.ts';
 import { findWriter } from './writer.ts';
 
@@ -18,10 +19,10 @@ export async function openLargeObject(reader: RequestContext<ObjectKey>, record:
   const { name } = reader.resource;
   const { slo, contentType, modifiedAtMs } = record;
   const manifest = ownContentOf(reader.core, name, record);
+  const time = await timeOfManifest(reader, record);
+  const walk = (wanted: ByteRange) => new SegmentWalk(reader, record, time !== null).inManifest(manifest, wanted);
   const { size, etag, segments } =
-    slo === undefined
-      ? await openDynamic(reader, record)
-      : { ...slo, segments: (wanted: ByteRange) => new SegmentWalk(reader).inManifest(manifest, wanted) };
+    slo === undefined ? await openDynamic(reader, record, time) : { ...slo, segments: walk };
   return {
     name,
     bytes: size,

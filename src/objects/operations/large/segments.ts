@@ -10,11 +10,14 @@ import {
   rangeOf,
 } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
+import { numberOf } from '../../core/versions.ts';
 import type { Segment, StoredObject } from '../../data/stored-object.ts';
-import { inspectOther, openOther, type RequestContext } from '../context.ts';
+import { enforce, inspectOther, openOther, type RequestContext } from '../context.ts';
 import { getOwnContent, objectWith } from '../own-content.ts';
 import { type ChargedRequest, payerOf, takeTurn } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
+import { findSegment } from './past-segments.ts';
+import { withSegmentRights } from './recipients.ts';
 import { mayReadSegment, writerToAuthorize } from './writer.ts';
 
 const ENTRIES_PER_TURN = 256;
@@ -85,13 +88,15 @@ export async function* entriesOf({ core, resource }: RequestContext, manifest: S
 /** One pass over the segments of the large object that `reader` has opened, with the rights of its principal. */
 export class SegmentWalk {
   private readonly reader: RequestContext<ObjectKey>;
-  private readonly dynamic: ObjectRecord | undefined;
+  private readonly manifest: ObjectRecord;
+  private readonly isOld: boolean;
   private visited = 0;
 
-  /** `dynamic` is the manifest of a dynamic large object. */
-  constructor(reader: RequestContext<ObjectKey>, dynamic?: ObjectRecord) {
-    this.dynamic = dynamic;
+  /** If the manifest is an old version, its segments may be old versions too. */
+  constructor(reader: RequestContext<ObjectKey>, manifest: ObjectRecord, isOld: boolean) {
     this.reader = reader;
+    this.manifest = manifest;
+    this.isOld = isOld;
   }
 
   async *inManifest(
@@ -134,7 +139,10 @@ export class SegmentWalk {
     this.count();
     enforceSegmentBucket(this.reader, expected.container);
     const key = { account: this.reader.resource.account, container: expected.container, name: expected.name };
-    const object = await openOther(this.reader, 'read', key)
+    const object = await withSegmentRights(this.reader, this.manifest, key.container, (reader) =>
+      openOther(reader, 'read', key),
+    )
+      .then((segment) => (this.isOld ? withVersion(segment, expected.etag) : segment))
       .then(getOwnContent)
       .catch((error: unknown) => {
         if (!(error instanceof ObjectError)) throw error;
@@ -152,14 +160,26 @@ export class SegmentWalk {
     if (size !== expected.bytes || etag !== expected.etag || (slo !== undefined) !== expected.isStatic)
       throw new SegmentError(key, 'is a segment that has changed');
     if (slo === undefined) return yield { key, object, ...range };
-    const isBelowPrefix = this.dynamic !== undefined && depth === 0;
-    const nestedWriter = isBelowPrefix ? await writerToAuthorize(this.reader, this.dynamic, object.record!) : writer;
+    const isBelowPrefix = depth === 0;
+    const nestedWriter = isBelowPrefix ? await writerToAuthorize(this.reader, this.manifest, object.record!) : writer;
     yield* this.inManifest(object, range, depth + 1, nestedWriter);
   }
 
   private count(): void {
     if (++this.visited > MANIFEST_LIMITS.totalSegments) throw tooManySegments(this.reader.resource);
   }
+}
+
+/** Replaces the segment's current object by the old version with this ETag, if only that has it. */
+async function withVersion(segment: RequestContext<ObjectKey>, etag: string): Promise<RequestContext<ObjectKey>> {
+  const { core, resource, found } = segment;
+  if (found.container?.versioning === undefined || (found.object?.slo ?? found.object)?.etag === etag) return segment;
+  const row = await findSegment(core, resource, etag);
+  const object = row && (await core.index.findVersion({ ...resource, version: numberOf(row) }));
+  if (object === null) return segment;
+  const old = { ...segment, found: { ...found, object } };
+  enforce(old, 'administer', 's3:GetObjectVersion');
+  return old;
 }
 
 export const tooManySegments = (key: ObjectKey): SegmentError =>

@@ -1,11 +1,13 @@
 /** Empties one page of a bucket's trash. */
 import { batchesOf, forEachBounded } from '../../../base/index.ts';
+import { manifestBucketOf } from '../../core/manifests.ts';
 import type { NamedNumber } from '../../core/moves.ts';
 import type { ContainerName } from '../../sharing/records.ts';
 import { CHANGED_AT_ONCE, type PurgeScope, type PurgeTarget, type TrashPage } from '../../trash/calls.ts';
 import type { ContainerContext } from '../containers.ts';
 import { enforce } from '../context.ts';
 import { allowsEffect } from '../effects.ts';
+import { SegmentRemoval, SegmentUse } from '../large/own-segments.ts';
 import { runBulkChange } from '../pacing.ts';
 import { openSelection, type SkippedObject, type TrashSelection, versionContext } from './selection.ts';
 
@@ -19,13 +21,18 @@ export async function emptyTrash(context: ContainerContext, selection: TrashSele
   const { deletionId } = selection;
   const { rows, next } = await context.core.index.purgeableVersions({ ...range, ...scope, deletionId });
   const purge = new Purge(context, scope);
-  await runBulkChange(context, rows.length, () => purge.remove(rows));
-  return { ...purge.totals, skipped: [...purge.skipped.values()], next, horizon };
+  await runBulkChange(context, rows.length, async () => {
+    await purge.remove(await purge.withoutNeededSegments(rows));
+    purge.totals.freedBytes += await purge.segments.purge();
+  });
+  // `largeObjects` counts the purged manifests whose segments have stayed.
+  const totals = { ...purge.totals, largeObjects: purge.segments.incomplete };
+  return { ...totals, skipped: [...purge.skipped.values()], next, horizon };
 }
 
 class Purge {
-  /** `largeObjects` counts the purged manifests. Their segments stay, because other manifests may need them. */
-  readonly totals = { deleted: 0, freedBytes: 0, largeObjects: 0 };
+  readonly totals = { deleted: 0, freedBytes: 0 };
+  readonly segments: SegmentRemoval;
   readonly skipped = new Map<string, SkippedObject>();
   private readonly context: ContainerContext;
   private readonly scope: ContainerName & PurgeScope;
@@ -33,6 +40,18 @@ class Purge {
   constructor(context: ContainerContext, scope: ContainerName & PurgeScope) {
     this.context = context;
     this.scope = scope;
+    this.segments = new SegmentRemoval(context, scope);
+  }
+
+  /** The earlier versions and the trash of a bucket need their deleted segments. */
+  async withoutNeededSegments(rows: readonly PurgeTarget[]): Promise<readonly PurgeTarget[]> {
+    const { account, container, hasAllVersions } = this.scope;
+    const bucket = manifestBucketOf(container);
+    if (bucket === null || hasAllVersions || rows.length === 0) return rows;
+    const use = new SegmentUse(this.context, { account, container: bucket });
+    await use.scan(bucket);
+    for (const { name } of rows) if (use.past.covers(name)) this.skipped.set(name, { name, reason: 'needed-segment' });
+    return rows.filter(({ name }) => !this.skipped.has(name));
   }
 
   /** The versions at a file's former names go first, because they are older. `deletion` is set for those. */
@@ -62,15 +81,21 @@ class Purge {
       if (!isAllowed) skipped.set(name, { name, reason: 'forbidden' });
       return isAllowed;
     });
+    const { account, container, horizon } = scope;
+    const manifests = await Promise.all(
+      targets.map(
+        ({ name, version, isManifest }) => isManifest && core.index.findVersion({ account, container, name, version }),
+      ),
+    );
     core.origin?.keepAlive();
     for (const [index, result] of (await core.index.purgeVersions({ ...scope, targets, deletion })).entries()) {
-      const { name, version, isManifest } = targets[index]!;
+      const { name, version, end = horizon } = targets[index]!;
       if (result === 'locked') skipped.set(name, { name, reason: result });
       if (typeof result !== 'number') continue;
       totals.deleted++;
       totals.freedBytes += result;
-      if (isManifest && deletion === undefined) totals.largeObjects++;
-      trace?.deleted?.add({ account: scope.account, container: scope.container, name, version });
+      await this.segments.add(manifests[index] ?? null, end);
+      trace?.deleted?.add({ account, container, name, version });
     }
   }
 }

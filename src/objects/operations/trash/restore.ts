@@ -4,6 +4,7 @@
  */
 import { batchesOf, DAY_MS, forEachBounded } from '../../../base/index.ts';
 import { exactTime } from '../../core/conditions.ts';
+import { numberOf } from '../../core/versions.ts';
 import { currentExpiry, type LifecycleRule } from '../../lifecycle/rules.ts';
 import { forPrefix } from '../../policy/prefixes.ts';
 import { findNewReaders, type Location } from '../../sharing/readers.ts';
@@ -16,7 +17,8 @@ import { openNames, rightsAt } from '../moves.ts';
 import { type ObjectContext, writerOf } from '../objects.ts';
 import { runBulkChange } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
-import { missingSegment } from './segments.ts';
+import { MovedFiles } from './moved-files.ts';
+import { restoreSegments } from './segments.ts';
 import { openSelection, type SkippedObject, type TrashSelection, versionContext } from './selection.ts';
 import { lifecycleRulesOf } from './status.ts';
 
@@ -29,8 +31,8 @@ interface RestoreOptions {
   /** Leaves out what was deleted or overwritten earlier. */
   readonly sinceMs: number | undefined;
   readonly mayExpose: boolean;
-  /** See `RestoreTerms`. */
-  readonly keepsAccess?: boolean | undefined;
+  /** Returns the shares and links that the deletion has ended. No object gains a reader either way. */
+  readonly returnsAccess: boolean;
   /** Another name for the one selected file of a deletion. */
   readonly to?: string | undefined;
 }
@@ -46,50 +48,99 @@ interface Restore extends RestoreOptions {
 /** A widened object was copied, and has a reader that it lacked at its deletion. */
 type Outcome = 'copied' | 'widened' | Undeletion | Omit<SkippedObject, 'name'>;
 
+/** `to` is the present name of a moved file, whose object the version replaces. */
+type Row = RestorableVersion & { readonly to?: string };
+
+/** Begins the cursors of the second pass, which finds moved files. No key has the bytes that it would stand for. */
+const MOVED_FILES = '____';
+
 export async function restoreFromTrash(context: ContainerContext, selection: TrashSelection, options: RestoreOptions) {
   enforce(context, 'administer', 'write-data');
   const { core } = context;
-  const { atMs, sinceMs = 0, mayExpose, keepsAccess } = options;
+  const { atMs, sinceMs = 0 } = options;
   const { range, horizon } = openSelection(context, selection);
-  const { account, container } = range;
   const { deletionId: id } = selection;
-  const rules = await lifecycleRulesOf(context);
-  const access = { keepsAccess, rights: isOwner(context) ? rightsAt(forPrefix(context, '')) : undefined };
   let names: ReturnType<typeof openNames> | undefined;
   const locate = async (name: string) => {
     names ??= openNames(context);
     return (await names)(name).end;
   };
+  const rules = await lifecycleRulesOf(context);
   const restore = { ...options, rules, locate, horizon: id === undefined ? horizon : Number.POSITIVE_INFINITY };
-  const deletions = id !== undefined ? { id } : atMs === undefined ? 'latest' : undefined;
-  const page = await core.index.restorableVersions({ ...range, atMs, deletions });
-  const rows = page.rows.filter((row) => 'name' in row).filter(({ replacedAtMs }) => replacedAtMs >= sinceMs);
-  const skipped: SkippedObject[] = [];
-  const counts = { returned: 0, widened: 0 };
-  await runBulkChange(context, rows.length, async () => {
+  const result = new RestoreResult();
+  const run = (rows: readonly Row[]) =>
+    restoreRows(
+      context,
+      rows.filter(({ replacedAtMs }) => replacedAtMs >= sinceMs),
+      restore,
+      result,
+    );
+  const moved = atMs === undefined ? null : new MovedFiles(core, range, atMs);
+  const isSecondPass = moved !== null && range.cursor.startsWith(MOVED_FILES);
+  if (!isSecondPass) {
+    const deletions = id !== undefined ? { id } : atMs === undefined ? 'latest' : undefined;
+    const page = await core.index.restorableVersions({ ...range, atMs, deletions });
+    const rows = new Set(page.rows.filter((row) => 'name' in row));
+    await forEachBounded([...rows], PARALLEL_NAMES, async (row) => {
+      if (await moved?.hasFollowed(row)) rows.delete(row);
+    });
+    await run([...rows]);
+    if (moved === null || page.next !== null) return { ...result.summary, next: page.next, horizon };
+  }
+  const marker = isSecondPass ? Buffer.from(range.cursor.slice(MOVED_FILES.length), 'base64url').toString() : '';
+  const { rows, next } = await moved!.list(marker);
+  await run(rows.flatMap(({ deleted }) => deleted ?? []));
+  await run(
+    rows.flatMap(({ name, earlier }) => (earlier && !result.skipped.has(name) ? { ...earlier, to: name } : [])),
+  );
+  return { ...result.summary, next: next && MOVED_FILES + Buffer.from(next).toString('base64url'), horizon };
+}
+
+class RestoreResult {
+  /** A moved file may take two steps, and counts once. */
+  readonly restored = new Set<string>();
+  readonly skipped = new Map<string, SkippedObject>();
+  returned = 0;
+  widened = 0;
+
+  skip(name: string, cause: Omit<SkippedObject, 'name'>): void {
+    this.skipped.set(name, { name, ...cause });
+    this.restored.delete(name);
+  }
+
+  get summary() {
+    const skipped = [...this.skipped.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    return { restored: this.restored.size, skipped, returned: this.returned, widened: this.widened };
+  }
+}
+
+function restoreRows(context: ContainerContext, rows: readonly Row[], restore: Restore, result: RestoreResult) {
+  const { core, resource } = context;
+  const rights = restore.returnsAccess && isOwner(context) ? rightsAt(forPrefix(context, '')) : undefined;
+  const { account, container } = resource;
+  const request = { account, container, mayExpose: restore.mayExpose, access: { keepsAccess: true, rights } };
+  return runBulkChange(context, rows.length, async () => {
     const deleted: Undeletion[] = [];
     await forEachBounded(rows, PARALLEL_NAMES, async (row) => {
       core.origin?.keepAlive();
       const outcome = await checkOrCopy(context, row, restore).catch(outcomeOf);
-      if (typeof outcome === 'string') counts.widened += Number(outcome === 'widened');
-      else if ('reason' in outcome) skipped.push({ name: row.name, ...outcome });
+      result.restored.add(row.to ?? row.name);
+      if (typeof outcome === 'string') result.widened += Number(outcome === 'widened');
+      else if ('reason' in outcome) result.skip(row.to ?? row.name, outcome);
       else deleted.push(outcome);
     });
     await forEachBounded(batchesOf(deleted, CHANGED_AT_ONCE), PARALLEL_CALLS, async (targets) => {
       core.origin?.keepAlive();
-      const request = { account, container, targets, mayExpose, access };
-      for (const [index, result] of (await core.index.undelete(request)).entries()) {
-        const skip = skipOf(result);
-        if (skip !== null) skipped.push({ name: targets[index]!.name, ...skip });
-        else if (result && 'returned' in result) {
-          counts.returned += result.returned;
-          counts.widened += Number(result.isWidened);
+      for (const [index, outcome] of (await core.index.undelete({ ...request, targets })).entries()) {
+        const skip = skipOf(outcome);
+        if (skip !== null) result.skip(targets[index]!.name, skip);
+        else if (outcome && 'returned' in outcome) {
+          result.returned += outcome.returned;
+          result.widened += Number(outcome.isWidened);
         }
       }
     });
   });
-  skipped.sort((a, b) => (a.name < b.name ? -1 : 1));
-  return { restored: rows.length - skipped.length, skipped, ...counts, next: page.next, horizon };
 }
 
 function skipOf(result: UndeleteResult): Omit<SkippedObject, 'name'> | null {
@@ -98,57 +149,64 @@ function skipOf(result: UndeleteResult): Omit<SkippedObject, 'name'> | null {
   return 'exposedBy' in result ? { reason: 'would-expose', path: result.exposedBy } : null;
 }
 
-async function checkOrCopy(bucket: ContainerContext, row: RestorableVersion, restore: Restore): Promise<Outcome> {
+async function checkOrCopy(bucket: ContainerContext, row: Row, restore: Restore): Promise<Outcome> {
   const context = await versionContext(bucket, row, row.isManifest);
   enforceEffect(context, 'read-version');
   const { name, version, markers, insertions, deletion } = row;
-  const { to = name } = restore;
-  const target = to === name ? context : await inspectOther(bucket, { ...context.resource, name: to });
+  const to = row.to ?? restore.to ?? name;
+  const isInPlace = to === name && row.to === undefined;
+  const target = isInPlace ? context : await inspectOther(bucket, { ...context.resource, name: to });
   enforceEffect(target, 'write');
-  if (deletion && (to === name ? row.current : target.found.object) !== null) return { reason: 'taken' };
-  if (row.newest > restore.horizon) return { reason: 'changed' };
-  const { lostShare } = row;
-  const { mayExpose } = restore;
-  if (lostShare !== null && mayExpose) enforceEffect(context, 'grant-access');
-  const segment = row.isManifest ? await missingSegment(context, row.replacedAtMs) : null;
-  if (segment !== null) return { reason: 'missing-segment', path: segment };
+  const current = isInPlace ? row.current : target.found.object;
+  if (deletion && current !== null) return { reason: 'taken' };
+  const newest = row.to === undefined ? row.newest : numberOf(target.found.object ?? {});
+  if (newest > restore.horizon) return { reason: 'changed' };
+  if (row.lostShare !== null && restore.mayExpose) enforceEffect(context, 'grant-access');
+  const segments = row.isManifest ? await restoreSegments(context, restore.mayExpose) : 'current';
+  if (typeof segments === 'object') return { reason: 'missing-segment', path: segments.missing };
   // With its original time, the object would soon be deleted by the same lifecycle rule again.
   const expiry = currentExpiry(restore.rules, row, row.modifiedAtMs);
-  const needsNewTime = expiry !== null && expiry.atMs <= context.wallMs + DAY_MS;
+  const needsCopy = segments === 'replaced' || (expiry !== null && expiry.atMs <= context.wallMs + DAY_MS);
   // A policy that protects versions also protects delete markers.
-  if (to === name && markers.length > 0 && !needsNewTime && allowsEffect(context, 'destroy-version'))
+  if (isInPlace && markers.length > 0 && !needsCopy && allowsEffect(context, 'destroy-version'))
     return { name, version, markers, insertions };
   // The copy would replace the `null` version.
   if (context.found.container?.versioning !== 'enabled') return { reason: 'versioning-suspended' };
   if (deletion && !row.isManifest && !row.isSnapshot)
     return { name, version, markers, insertions, move: { marker: deletion.marker, to } };
-  // The copy of a manifest would have the rights of this user instead of those of its writer.
-  if (row.isManifest && context.found.object?.writer !== writerOf(context).writer) return { reason: 'other-writer' };
-  const [newReader] =
-    row.readers === undefined ? [] : findNewReaders({ to: await restore.locate(to), had: row.readers });
-  const exposedBy = restore.keepsAccess ? (newReader?.path ?? null) : lostShare;
-  if (exposedBy !== null && !mayExpose) return { reason: 'would-expose', path: exposedBy };
-  await copyVersion(context, to === name ? row : { ...row, current: null }, to);
-  return newReader === undefined ? 'copied' : 'widened';
+  return copyVersion(context, { ...row, current }, { to, asManifest: segments === 'current' }, restore);
 }
 
-function copyVersion(context: ObjectContext, { version, current }: RestorableVersion, name: string) {
+async function copyVersion(
+  context: ObjectContext,
+  { version, current, isManifest, readers }: RestorableVersion,
+  { to, asManifest }: { readonly to: string; readonly asManifest: boolean },
+  { locate, mayExpose }: Restore,
+): Promise<Outcome> {
+  // The copy of a manifest would have the rights of this user instead of those of its writer.
+  if (isManifest && asManifest && context.found.object?.writer !== writerOf(context).writer)
+    return { reason: 'other-writer' };
+  const [newReader] = readers === undefined ? [] : findNewReaders({ to: await locate(to), had: readers });
+  if (newReader !== undefined && !mayExpose) return { reason: 'would-expose', path: newReader.path };
   const conditions =
     current === null
       ? { noneMatch: ['*'] }
       : { match: [current.etag], unmodifiedSinceMs: exactTime(current.modifiedAtMs) };
   const metadata = { headers: {}, contentType: null, deleteAt: null, isFresh: false };
   // With a key of its own, the target is looked up: the context has the old version instead of the current object.
-  const ends = { from: context.resource, to: { ...context.resource, name }, version, asManifest: true };
-  return copyObject({ ...context, trace: undefined }, ends, ({ bytes }) => ({
+  const ends = { from: context.resource, to: { ...context.resource, name: to }, version, asManifest };
+  const exposure = mayExpose ? 'allow' : 'refuse';
+  await copyObject({ ...context, trace: undefined }, { ...ends, exposure }, ({ bytes }) => ({
     ...metadata,
     conditions,
     fromConditions: {},
     range: { start: 0, end: bytes },
   }));
+  return newReader === undefined ? 'copied' : 'widened';
 }
 
 function outcomeOf(error: unknown): Outcome {
   if (!(error instanceof ObjectError)) throw error;
+  if (error.reason === 'move-exposes') return { reason: 'would-expose' };
   return { reason: error.reason === 'unmet' || error.reason === 'no-object' ? 'changed' : error.reason };
 }

@@ -1,7 +1,17 @@
 /** Swift clients delete the segments of a large object with it. Without them, a restored manifest has no content. */
-import { MANIFEST_HEADER, parseDynamicManifest, parseSegmentPath } from '../../core/manifests.ts';
+import type { ListedVersion } from '../../calls.ts';
+import {
+  MANIFEST_HEADER,
+  NO_SEGMENTS_HEADER,
+  parseDynamicManifest,
+  parseSegmentPath,
+  segmentBucketOf,
+} from '../../core/manifests.ts';
+import { numberOf } from '../../core/versions.ts';
 import { objectsIn } from '../../packed-list.ts';
 import { inspectOther, isVirtual } from '../context.ts';
+import { allowsEffect } from '../effects.ts';
+import { DELETION_MS, findSegment, pastSegments, timeOfManifest } from '../large/past-segments.ts';
 import { enforcePrefixReach } from '../large/reach.ts';
 import { entriesOf } from '../large/segments.ts';
 import { mayReadSegment } from '../large/writer.ts';
@@ -9,45 +19,96 @@ import type { ObjectContext } from '../objects.ts';
 import { existingRecord, ownContentOf } from '../own-content.ts';
 import { readPages } from '../pacing.ts';
 import { ObjectError } from '../types.ts';
+import { findFirst, scanVersions, versionsOfName } from '../version-scans.ts';
 
-/** A client may delete the segments before their manifest. Those that it deleted earlier were no part of it. */
-const DELETION_MS = 3_600_000;
+/**
+ * `current`: the manifest can become current. `replaced`: its segments have other content now, so only a copy of its
+ * content restores it. `missing` is `BUCKET/NAME` of a segment, or the prefix of a dynamic manifest without any.
+ */
+export type SegmentState = 'current' | 'replaced' | { readonly missing: string };
 
-/** Returns `BUCKET/NAME` of a segment that is gone or has changed, or the prefix of a dynamic manifest without any. */
-export async function missingSegment(manifest: ObjectContext, deletedAtMs: number): Promise<string | null> {
-  const { core, resource } = manifest;
-  const { account } = resource;
-  const record = existingRecord(manifest);
-  const dynamic = parseDynamicManifest(record.headers[MANIFEST_HEADER] ?? '');
-  if (dynamic !== null) {
-    const { container, prefix } = dynamic;
-    await enforcePrefixReach(manifest, container, prefix);
-    if (core.virtual.has(container)) return null;
-    const query = { prefix, limit: 1, marker: '', delimiter: '', endMarker: '', reverse: false };
-    const segments = objectsIn(await core.index.objects({ account, container, query }));
-    const name = segments.length === 0 ? prefix : await deletedSegment(manifest, dynamic, deletedAtMs - DELETION_MS);
-    return name === null ? null : `${container}/${name}`;
+type Prefix = NonNullable<ReturnType<typeof parseDynamicManifest>>;
+
+/** Returns an old manifest's own segments from the trash. Segments in other buckets are files of their own. */
+export async function restoreSegments(manifest: ObjectContext, mayExpose = false): Promise<SegmentState> {
+  const dynamic = parseDynamicManifest(existingRecord(manifest).headers[MANIFEST_HEADER] ?? '');
+  const segments = await (dynamic === null ? surveyStatic(manifest) : surveyDynamic(manifest, dynamic));
+  if (!Array.isArray(segments)) return segments;
+  const bucket = { account: manifest.resource.account, container: segmentBucketOf(manifest.resource.container) };
+  for (const row of segments) {
+    const newest = await findFirst(
+      versionsOfName(manifest.core, { ...bucket, name: row.name }),
+      (each) => !each.isMarker,
+    );
+    if (newest?.isLatest !== false || numberOf(newest) !== numberOf(row)) return 'replaced';
   }
-  for await (const entry of entriesOf(manifest, ownContentOf(core, resource.name, record))) {
+  for (const row of segments) {
+    const segment = await inspectOther(manifest, { ...bucket, name: row.name });
+    if (!(await undeleteSegment(segment, row, mayExpose))) return { missing: `${bucket.container}/${row.name}` };
+  }
+  return 'current';
+}
+
+async function undeleteSegment(segment: ObjectContext, row: ListedVersion, mayExpose: boolean): Promise<boolean> {
+  if (!allowsEffect(segment, 'write') || !allowsEffect(segment, 'destroy-version')) return false;
+  const { index } = segment.core;
+  const { name, ...bucket } = segment.resource;
+  const { rows } = await index.restorableVersions({ ...bucket, prefix: `${name}\0`, cursor: '' });
+  const targets = rows
+    .filter((each) => 'name' in each)
+    .filter(({ version }) => version === numberOf(row))
+    .map(({ version, markers, insertions }) => ({ name, version, markers, insertions }));
+  await index.undelete({ ...bucket, targets, mayExpose, access: { keepsAccess: true } });
+  // The restore of another manifest may have returned it meanwhile.
+  return numberOf((await index.look(segment.resource)).object ?? {}) === numberOf(row);
+}
+
+/** Like `surveyDynamic`. */
+async function surveyStatic(manifest: ObjectContext): Promise<ListedVersion[] | SegmentState> {
+  const { core, resource } = manifest;
+  const old = new Map<string, ListedVersion>();
+  for await (const entry of entriesOf(manifest, ownContentOf(core, resource.name, existingRecord(manifest)))) {
     if ('data' in entry) continue;
-    const { container, name } = parseSegmentPath(entry.name)!;
-    const segment = await inspectOther(manifest, { account, container, name });
+    const key = { account: resource.account, ...parseSegmentPath(entry.name)! };
+    const segment = await inspectOther(manifest, key);
     if (!(await mayReadSegment(segment))) throw new ObjectError('manifest-reach');
     const { object } = segment.found;
-    if (!isVirtual(core, segment.resource) && (object?.slo ?? object)?.etag !== entry.hash)
-      return `${container}/${name}`;
+    if (isVirtual(core, key) || (object?.slo ?? object)?.etag === entry.hash) continue;
+    const row = key.container === segmentBucketOf(resource.container) ? await findSegment(core, key, entry.hash) : null;
+    if (row === null) return { missing: `${key.container}/${key.name}` };
+    old.set(key.name, row);
   }
-  return null;
+  return [...old.values()];
+}
+
+/** Returns the own segments that are old versions, or else the final state. */
+async function surveyDynamic(manifest: ObjectContext, dynamic: Prefix): Promise<ListedVersion[] | SegmentState> {
+  const { core, resource } = manifest;
+  const { container, prefix } = dynamic;
+  const record = existingRecord(manifest);
+  await enforcePrefixReach(manifest, container, prefix);
+  const time = core.virtual.has(container) ? null : await timeOfManifest(manifest, record);
+  if (time === null) return 'current';
+  if (container !== segmentBucketOf(resource.container)) {
+    const name = await missingSegment(manifest, dynamic, time.end.modifiedAtMs - DELETION_MS);
+    return name === null ? 'current' : { missing: `${container}/${name}` };
+  }
+  const bucket = { account: resource.account, container };
+  const rows = await Array.fromAsync(pastSegments(core, bucket, { prefix }, time));
+  if (rows.length === 0 && !record.headers[NO_SEGMENTS_HEADER]) return { missing: `${container}/${prefix}` };
+  const names = new Set(rows.map(({ name }) => name));
+  const isAdded = (row: ListedVersion) => row.isLatest && !row.isMarker && !names.has(row.name);
+  if (await findFirst(scanVersions(core, bucket, { prefix }), isAdded)) return 'replaced';
+  return rows.filter(({ isLatest }) => !isLatest);
 }
 
 /** A dynamic manifest does not list its segments, so only the trash shows that one is missing. */
-async function deletedSegment(
-  manifest: ObjectContext,
-  { container, prefix }: { readonly container: string; readonly prefix: string },
-  sinceMs: number,
-): Promise<string | null> {
+async function missingSegment(manifest: ObjectContext, { container, prefix }: Prefix, sinceMs: number) {
   const { core, resource } = manifest;
-  const range = { account: resource.account, container, prefix, cursor: '' };
+  const { account } = resource;
+  const query = { prefix, limit: 1, marker: '', delimiter: '', endMarker: '', reverse: false };
+  if (objectsIn(await core.index.objects({ account, container, query })).length === 0) return prefix;
+  const range = { account, container, prefix, cursor: '' };
   const isManifestItself = (name: string) => container === resource.container && name === resource.name;
   let found: string | null = null;
   await readPages(manifest, async () => {

@@ -20,8 +20,8 @@ export interface TrashSelection {
 export interface SkippedObject {
   readonly name: string;
   /**
-   * An `ObjectErrorReason`, `changed`, `taken`, `would-expose`, `missing-segment`, `other-writer` or
-   * `versioning-suspended`.
+   * An `ObjectErrorReason`, `changed`, `taken`, `would-expose`, `missing-segment`, `needed-segment`,
+   * `other-writer` or `versioning-suspended`.
    */
   readonly reason: string;
   /** The lost share, or the missing segment as `BUCKET/NAME`. */

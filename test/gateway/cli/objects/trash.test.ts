@@ -92,18 +92,16 @@ it('restores a large object only together with its segments', async () => {
   for (const name of ['static', 'dynamic']) expect(String((await request('GET', `box/${name}`)).body)).toBe('onetwo');
 });
 
-it('keeps the segments that a Swift client deletes, and restores no part of a dynamic large object', async () => {
+it('restores the segments that a Swift client has deleted with their manifest', async () => {
   const { output, request } = await start({ a: '1' });
   await request('PUT', 'box_segments');
   for (const part of '12') await request('PUT', `box_segments/large/${part}`, part);
   await request('PUT', 'box/large', '', { 'x-object-manifest': 'box_segments/large/' });
   for (const path of ['box/large', 'box_segments/large/2']) await request('DELETE', path);
-  expect(await output('restore @/large')).toMatch(/^failed.*box_segments\/large\/2/);
-  await output('restore @_segments/large -r');
   await output('restore @/large');
   expect(String((await request('GET', 'box/large')).body)).toBe('12');
-  expect(await output('trash @')).not.toContain('box_segments');
-  expect(await output('trash @ 60d')).toContain('objects trash object:/demo/box_segments 60d');
+  expect(await output('trash @ 60d')).not.toContain('box_segments');
+  expect(await output('trash @_segments')).toContain('for 60d');
 });
 
 it.each([
