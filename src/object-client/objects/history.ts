@@ -1,6 +1,7 @@
 /** The versions of a file, including those that its moves have left at former names. */
 import type { Container } from '../container.ts';
 import { ignoreCodes } from '../failures.ts';
+import { deletionHeaders, newDeletionId } from './deletions.ts';
 import { type ObjectView, versionPages } from './list.ts';
 
 export const MAX_VERSIONS = 10_000;
@@ -8,6 +9,8 @@ export const MAX_VERSIONS = 10_000;
 export interface FileVersion extends ObjectView {
   /** It belongs to a file that was deleted or moved away before this one got the name. */
   readonly isOfOtherFile?: boolean;
+  /** The versions with the same content that its moves have left at former names, newest first. */
+  readonly sources?: readonly ObjectView[];
 }
 
 const keyOf = ({ name, versionId }: ObjectView) => `${versionId}/${name}`;
@@ -41,16 +44,25 @@ export async function listHistory(bucket: Container, name: string): Promise<File
       versions.set(keyOf(version), version);
     }
   }
-  const timeOf = (version: ObjectView): string => {
+  const sourcesOf = (version: ObjectView): ObjectView[] => {
     const source = sources.get(keyOf(version));
-    return source === undefined ? version.modifiedAt! : timeOf(source);
+    return source === undefined ? [] : [source, ...sourcesOf(source)];
   };
   const moved = new Set(Array.from(sources.values(), keyOf));
   return [...versions.values()]
     .map((version) => ({ ...version, latest: version.latest === true && version.name === name }))
     .filter((version) => version.latest || !moved.has(keyOf(version)))
-    .map((version) => ({ ...version, modifiedAt: timeOf(version) }))
+    .map((version) => ({ ...version, sources: sourcesOf(version) }))
+    .map((version) => ({ ...version, modifiedAt: (version.sources.at(-1) ?? version).modifiedAt! }))
     .sort((a, b) => Number(b.latest) - Number(a.latest) || Date.parse(b.modifiedAt) - Date.parse(a.modifiedAt));
+}
+
+/** Deletes an earlier version for good, also at its former names, where it would be charged instead. */
+export async function deleteVersion(bucket: Container, version: FileVersion): Promise<void> {
+  // With the id of a deletion, the segments of a large object go too.
+  const headers = deletionHeaders(newDeletionId());
+  for (const { name, versionId } of [version, ...(version.sources ?? [])])
+    await bucket.delete(name, versionId!, headers);
 }
 
 /** Lists from a version down to the next delete marker, below which the name belonged to another file. */

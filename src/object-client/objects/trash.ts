@@ -73,7 +73,7 @@ interface RestoreOptions {
   readonly isRecursive?: boolean;
   readonly at?: string | undefined;
   readonly mayExpose?: boolean;
-  /** Returns the shares and links that the deletion has ended, and skips what would gain a reader. */
+  /** False leaves the shares and links ended that the deletion has ended. */
   readonly keepsAccess?: boolean;
   /** Restores only what this deletion has removed. */
   readonly deletion?: string | undefined;
@@ -144,10 +144,10 @@ export class Trash {
   /** A selection has an exact `name` or a `prefix`, and replaces the location's name. All have one `deletion`. */
   async restoreSelected(
     selected: readonly Query[],
-    { at, mayExpose = false, keepsAccess, onProgress }: RestoreOptions,
+    { at, mayExpose = false, keepsAccess = true, onProgress }: RestoreOptions,
   ) {
     const query: Record<string, string> = { expose: String(mayExpose), ...(at !== undefined && { at }) };
-    if (keepsAccess) query['keep-access'] = 'true';
+    query['keep-access'] = String(keepsAccess);
     const skipped = new Map<string, Skipped>();
     let [restored, returned, widened] = [0, 0, 0];
     let selections = selected;
@@ -166,6 +166,12 @@ export class Trash {
       selections = waiting.map((each) => ({ name: each.name, ...(deletion !== undefined && { deletion }) }));
     }
     return { restored, returned, widened, skipped };
+  }
+
+  /** Makes an old version of the location's file current without a copy, and so without quota. It loses its id. */
+  async revert(from: { readonly name: string; readonly versionId: string }): Promise<void> {
+    const query = { trash: 'revert', name: this.location.name, from: from.name, version: from.versionId };
+    this.resultOf(await this.send('POST', query));
   }
 
   /** Returns the totals, and the names with versions that object lock protects. */
@@ -259,6 +265,13 @@ export class Trash {
   }
 }
 
+/** Moves the deleted files of a folder to its new name. It must precede the move of the folder's objects. */
+export async function moveTrash(container: Container, from: string, to: string): Promise<void> {
+  const response = await container.postMove('trash', { from, to });
+  // Version 0.7.0 responds with 400. The moves of the objects report a missing right.
+  if (![400, 403, 404, 405].includes(response.status)) expectStatus(container.path(from), response, 200);
+}
+
 export async function accountUsage(session: Session, account: string): Promise<AccountUsage> {
   const subject = { account, container: '', name: '' };
   const buckets: AccountUsage['buckets'] = [];
@@ -294,13 +307,18 @@ function skipError(location: ObjectLocation, { name, reason, path = '' }: Skippe
     ],
     'would-expose': [
       'conflict',
-      `the share or link of '${path}' is new, gone or changed, so it would gain readers`,
+      `the share or link of '${path || name}' is new, gone or changed, so it would gain readers`,
       [cliOnly('give the restored name its earlier share with `archipelago share`, or pass --expose')],
     ],
     'missing-segment': [
       'conflict',
       phrase`its segment ${segment} is missing or has changed`,
       [cliOnly('restore the segments first, with --recursive'), 'their bucket needs a trash too'],
+    ],
+    'needed-segment': [
+      'conflict',
+      'a deleted or overwritten large object needs this segment',
+      [cliOnly('empty the trash of the bucket without `_segments` first, or pass --all-versions')],
     ],
     'other-writer': [
       'conflict',

@@ -11,7 +11,7 @@ import {
 import type { Trash, TrashStatus } from '../../../object-client/objects/trash.ts';
 import { type Result, table } from '../../../terminal/output.ts';
 import { formatSize, sizeWithUnit } from '../../../terminal/sizes.ts';
-import { visible } from '../../../terminal/text.ts';
+import { quoted, visible } from '../../../terminal/text.ts';
 import { formatRetention, formatTime } from '../../../terminal/times.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { parseDuration, parseTime } from '../options/durations.ts';
@@ -68,7 +68,7 @@ interface RestoreFlags {
   deletion?: string;
   to?: string;
   expose?: true;
-  keepAccess?: true;
+  keepAccess?: boolean;
 }
 
 function addRestoreCommand(objects: Command, session: CliSession): void {
@@ -76,18 +76,20 @@ function addRestoreCommand(objects: Command, session: CliSession): void {
     usage: 'restore <path>',
     summary: 'Restore deleted objects, or the objects of a point in time',
     details:
-      'A restore deletes nothing: newer objects stay, and replaced content becomes an old version. Public links ' +
-      `return only with --keep-access. After an interruption, run the command again. ${CREDENTIALS}`,
+      'A restore deletes nothing: newer objects stay, and replaced content becomes an old version. Shares and ' +
+      'links return with their objects, and an object that would gain a reader is skipped. ' +
+      `After an interruption, run the command again. ${CREDENTIALS}`,
     options: [
       new Option('-r, --recursive', 'include all objects below the path'),
-      new Option('--at <time>', 'restore what existed then, even if it was overwritten or moved; local without a zone'),
+      new Option('--at <time>', 'restore what existed then, also after an overwrite or a rename; local without a zone'),
       new Option('--deletion <id>', 'restore only what this deletion of `objects ls --deleted` removed').conflicts(
         'at',
       ),
       new Option('--to <name>', 'with --deletion: restore one object under this name in its bucket').conflicts(
         'recursive',
       ),
-      new Option('--keep-access', 'return ended shares and links, and skip each object that would gain a reader'),
+      new Option('--keep-access', 'return the shares and links that the deletion has ended (the default)'),
+      new Option('--no-keep-access', 'leave those shares and links ended'),
       new Option('--expose', 'also restore the objects that are skipped because they would gain readers'),
     ],
     local: true,
@@ -109,15 +111,13 @@ function addRestoreCommand(objects: Command, session: CliSession): void {
       return withTrash(clock, location, async (trash) => {
         const name = to === undefined ? undefined : await resolveNewName(trash, location, to);
         const { restored, returned, widened, changed } = await counting('Restoring', call, (onProgress) =>
-          trash.restore({ ...flags, to: name, keepsAccess: options.keepAccess === true, onProgress }),
+          trash.restore({ ...flags, to: name, keepsAccess: options.keepAccess !== false, onProgress }),
         );
         const warnings = await restoreWarnings(trash, at, clock).catch(unchecked('the retention'));
         if (returned > 0)
           warnings.push(`The ended access to ${plural(returned, 'path')} has returned; see \`archipelago share ls\`.`);
         if (widened > 0 && !options.expose)
-          warnings.push(
-            `${plural(widened, 'object')} may have more readers than before; --keep-access skips such objects.`,
-          );
+          warnings.push(`${plural(widened, 'object')} may have more readers than before.`);
         const summary = restored === 0 ? 'Nothing to restore.' : `Restored ${plural(restored, 'object')}.`;
         const lines = [summary, ...listed('Changed during the restore, and left alone:', changed), ...warnings];
         return { json: { restored, changed, warnings }, text: lines.join('\n') };
@@ -147,8 +147,8 @@ function addEmptyCommand(objects: Command, session: CliSession): void {
     usage: 'empty-trash <path>',
     summary: 'Permanently delete what is in the trash at or below a path',
     details:
-      'Deletes all versions of the objects that `objects ls --deleted` lists. Locked versions stay, and so does what ' +
-      `is deleted after the command has started. ${CREDENTIALS}`,
+      'Deletes all versions of the objects that `objects ls --deleted` lists, and the segments of large ones. Locked ' +
+      `versions stay, and so does what is deleted after the command has started. ${CREDENTIALS}`,
     options: [
       new Option('--all-versions', 'also delete the old versions of existing and moved objects'),
       new Option('--yes', 'do not ask; required without a terminal'),
@@ -182,7 +182,7 @@ function addEmptyCommand(objects: Command, session: CliSession): void {
 
 const describeSegments = (count: number) =>
   `The segments of ${plural(count, 'large object')} stay, because other objects may need them. ` +
-  'Swift clients store them in BUCKET_segments, where `archipelago objects rm` deletes them.';
+  '`archipelago objects rm` deletes them.';
 
 export async function listDeleted(clock: Clock, location: ObjectLocation, isShallow: boolean): Promise<Result> {
   const views = await withTrash(clock, location, (trash) => trash.list(isShallow));
@@ -242,7 +242,7 @@ const unchecked = (subject: string) => (error: unknown) => [visible(warningFor(s
 async function segmentWarnings(trash: Trash, seconds: number | null): Promise<string[]> {
   const path = seconds && (await trash.findUnprotectedSegments(seconds));
   if (!seconds || !path) return [];
-  const command = `archipelago objects trash ${visible(path)} ${formatRetention(seconds * 1000)}`;
+  const command = `archipelago objects trash ${visible(quoted(path))} ${formatRetention(seconds * 1000)}`;
   return [`Swift's large objects have their data in another bucket. To keep it as long, run \`${command}\`.`];
 }
 

@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import { selectionOf } from '../../../../object-client/objects/deletions.ts';
 import type { Query, Skipped } from '../../../../object-client/objects/trash.ts';
+import type { Session } from '../../../../object-client/protocol.ts';
 import { HIDING } from '../../../../object-client/readers.ts';
 import { updateShare } from '../../../../object-client/share-requests.ts';
 import { formatCount, plainText, plural } from '../../../web/format.ts';
@@ -18,17 +19,21 @@ import {
   toast,
 } from '../../../web/ui.ts';
 import { client } from '../api.ts';
+import { runTask } from '../browse/tasks.tsx';
 import { ignoreRefusal } from '../errors.ts';
 import { findFreeName, resolvePath, type Spellings } from '../names.ts';
 import { type Entry, hrefOf, type Place, parentOf } from '../places.ts';
 import { notifyChange } from '../resource.ts';
 import { managesAccount } from '../rights.ts';
+import { FileConflicts, restoresBesideFile } from './conflicts.ts';
 import { type DeletedItem, describeSkip, nameOf, originOf, pathOf, trashOf } from './contents.ts';
 import { describePresentReaders } from './present-readers.ts';
 
 interface Restore {
   readonly bucket: string;
   readonly selection: Query;
+  /** The item's path, with a slash at the end for a folder. */
+  readonly path?: string;
 }
 
 interface RestoreOptions {
@@ -45,7 +50,8 @@ export interface SkippedFile extends Skipped {
   readonly bucket: string;
 }
 
-type SkippedRestore = SkippedFile & Restore;
+/** `file` has the name of a folder that the restore would create. */
+type SkippedRestore = SkippedFile & Restore & { readonly file?: string };
 
 /** Describes the restore or deletion in flight. */
 export const progress = signal('');
@@ -86,15 +92,16 @@ const describeItems = (items: readonly DeletedItem[]): string =>
   items.length === 1 ? `“${nameOf(items[0]!)}”` : plural(items.length, 'item');
 
 async function restoreItems(items: readonly DeletedItem[], options: RestoreOptions): Promise<void> {
-  const session = client();
   const spellings: Spellings = new Map();
   const restores: Restore[] = [];
-  for (const item of items) {
-    const { bucket, kind, path } = item;
-    const root = { account: session.account, bucket, name: '' };
-    const to = kind === 'file' ? await resolvePath(session, root, path, spellings) : path;
-    restores.push({ bucket, selection: { ...selectionOf(item), ...(to !== path && { to }) } });
-  }
+  await runTask(`Restoring ${describeItems(items)}`, async (session) => {
+    for (const item of items) {
+      const { bucket, kind, path } = item;
+      const root = { account: session.account, bucket, name: '' };
+      const to = kind === 'file' ? await resolvePath(session, root, path, spellings) : path;
+      restores.push({ bucket, selection: { ...selectionOf(item), ...(to !== path && { to }) }, path: to });
+    }
+  });
   const origins = new Set(items.map((item) => pathOf(originOf(item))));
   const folder = origins.size === 1 ? originOf(items[0]!) : undefined;
   await restore(restores, { ...options, subject: describeItems(items), folder });
@@ -104,42 +111,65 @@ async function restoreItems(items: readonly DeletedItem[], options: RestoreOptio
 export const restoreMoment = (folder: Place, at: string): Promise<void> =>
   restore([{ bucket: folder.bucket, selection: { prefix: folder.name, at } }], { folder });
 
-/** The folder may have another name by now, or be gone, so the result names it. */
-async function restore(
+/** Returns the number of restored objects and returned shares, and what needs a decision. */
+async function restoreAll(
+  session: Session,
   restores: readonly Restore[],
-  { subject, folder, mayExpose = false, expectsAccess = false, avoidsFolders = false }: RestoreOptions = {},
-): Promise<void> {
+  { mayExpose = false, avoidsFolders = false }: RestoreOptions,
+  report: (objects: number, items: number) => void,
+) {
   const rows: SkippedRestore[] = [];
+  const conflicts = new FileConflicts(session);
   let [count, returned] = [0, 0];
-  await withProgress('Restoring', async (report) => {
-    for (const { bucket, selection } of restores) {
-      const trash = trashOf(client(), bucket);
-      const { name, to = name, deletion } = selection;
-      if (avoidsFolders && name && deletion && (await trash.container.hasObjects(`${to}/`))) {
-        rows.push({ name, reason: 'taken', bucket, selection });
-        continue;
-      }
-      const onProgress = (done: number) => report(count + done);
-      const result = await trash.restoreSelected([selection], { mayExpose, keepsAccess: true, onProgress });
-      [count, returned] = [count + result.restored, returned + result.returned];
-      const { prefix: _, ...common } = selection;
-      for (const each of result.skipped.values()) {
-        const own = { ...common, name: each.name };
-        // A folder that exists again needs no second marker.
-        if (each.reason === 'taken' && each.name.endsWith('/')) await discardMarker(bucket, own);
-        else rows.push({ ...each, bucket, selection: own });
-      }
+  for (const [index, { bucket, selection, path = '' }] of restores.entries()) {
+    const trash = trashOf(session, bucket);
+    const file = avoidsFolders ? await conflicts.findFile(bucket, path) : null;
+    const isFolder = avoidsFolders && path !== '' && selection.name && (await trash.container.hasObjects(`${path}/`));
+    if (file !== null || isFolder) {
+      rows.push({
+        name: selection.name ?? path,
+        reason: 'taken',
+        bucket,
+        selection,
+        path,
+        ...(file !== null && { file }),
+      });
+      continue;
     }
-  });
+    const onProgress = (done: number) => report(count + done, index);
+    const result = await trash.restoreSelected([selection], { mayExpose, onProgress });
+    [count, returned] = [count + result.restored, returned + result.returned];
+    const { prefix: _, ...common } = selection;
+    for (const each of result.skipped.values()) {
+      const own = { ...common, name: each.name };
+      // A folder that exists again needs no second marker.
+      if (each.reason === 'taken' && each.name.endsWith('/')) await discardMarker(bucket, own);
+      else rows.push({ ...each, bucket, selection: own });
+    }
+  }
+  return { rows, count, returned };
+}
+
+/** The folder may have another name by now, or be gone, so the result names it. */
+async function restore(restores: readonly Restore[], options: RestoreOptions = {}): Promise<void> {
+  const { subject, folder, expectsAccess = false } = options;
+  const { rows, count, returned } = await withProgress('Restoring', (report) =>
+    runTask(`Restoring ${subject ?? 'files'}`, (session, onProgress) =>
+      restoreAll(session, restores, options, (objects, items) => {
+        report(objects);
+        if (restores.length > 1) onProgress(items, restores.length);
+      }),
+    ),
+  );
   const ended = expectsAccess ? ' The shares and links stay ended.' : '';
-  const access = returned > 0 ? ' The shares and links work again.' : ended;
+  const access = returned > 0 ? ' Its shares and links work again, unless they were revoked since.' : ended;
   const files = `Restored ${plural(count, 'item')}`;
   if (rows.length > 0)
     return showDialog(<UnrestoredDialog summary={count === 0 ? '' : `${files}.${access}`} rows={rows} />);
   if (count === 0)
     return toast(
       restores[0]?.selection.at
-        ? 'Nothing was restored: no file that had its present path at that time has changed since.'
+        ? 'Nothing was restored: no file of that time has changed since.'
         : 'Nothing was restored, because it is no longer in the trash.',
       'warning',
     );
@@ -176,11 +206,11 @@ function UnrestoredDialog({ summary, rows }: { summary: string; rows: readonly S
   const expose = async () => {
     closeDialog();
     await restore(hidden, { mayExpose: true });
-    if (taken.length > 0) await restore(taken);
+    if (taken.length > 0) await restore(taken, { avoidsFolders: true });
   };
   const hide = async () => {
     closeDialog();
-    await restore([...(await hideNames(hidden)), ...taken]);
+    await restore([...(await hideNames(hidden)), ...taken], { avoidsFolders: true });
   };
   const keepBoth = async () => {
     closeDialog();
@@ -237,8 +267,14 @@ async function hideNames(rows: readonly SkippedRestore[]): Promise<SkippedRestor
 async function withFreeNames(rows: readonly SkippedRestore[]): Promise<Restore[]> {
   const session = client();
   const reserved = new Map<string, Set<string>>();
+  const folders = new Map<string, string>();
   const restores: Restore[] = [];
-  for (const { bucket, name, selection } of rows) {
+  for (const { bucket, name, selection, file: obstacle } of rows) {
+    if (obstacle !== undefined) {
+      for (const each of await restoresBesideFile(session, bucket, selection, obstacle, folders))
+        restores.push({ bucket, selection: each });
+      continue;
+    }
     const file = { account: session.account, bucket, name: selection.to ?? name, isFolder: false } as Entry;
     const [folder, key] = [parentOf(file), `${bucket}/${file.name}`];
     const names = reserved.get(key) ?? new Set();

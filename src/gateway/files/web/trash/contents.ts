@@ -73,6 +73,7 @@ const REASONS: Readonly<Record<string, string>> = {
   'over-quota': 'It would exceed your quota.',
   'would-expose': 'More people could view it now than before.',
   'missing-segment': 'It consists of segments, which must be restored first.',
+  'needed-segment': 'A deleted large file or an earlier version of one needs this segment.',
   'other-writer': 'Another user or key has uploaded it in segments.',
   'versioning-suspended': 'Versioning is suspended. Turn the trash on first.',
 };

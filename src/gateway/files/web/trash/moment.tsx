@@ -26,8 +26,9 @@ function MomentDialog({ folder }: { folder: Place }) {
   return (
     <FormDialog title={`Return “${displayName(folder)}” to an earlier time`} action="Restore" onSubmit={submit}>
       <p>
-        Files that were changed, deleted or moved away since then return as they were. Their newer content stays as an
-        earlier version, and newer files stay too. Everyone with access to a file then sees its earlier content.
+        Files that were changed, deleted or moved away since then return as they were. Renamed folders keep their new
+        names. Newer content stays as an earlier version, and newer files stay too. Everyone with access to a file then
+        sees its earlier content.
       </p>
       <FolderReaders folder={folder} />
       <Field label="Date and time" name="time" type="datetime-local" step={1} required />

@@ -60,7 +60,8 @@ async function purge(purges: readonly Purge[], horizons: Horizons, hasAllVersion
   const rows: SkippedFile[] = [];
   let [deleted, freedBytes, largeObjects] = [0, 0, 0];
   await withProgress('Deleting', async (report) => {
-    for (const { bucket, selection } of purges) {
+    // `BUCKET_segments` must follow `BUCKET`, whose deleted files need it.
+    for (const { bucket, selection } of purges.toSorted((a, b) => a.bucket.length - b.bucket.length)) {
       const onProgress = (count: number) => report(deleted + count);
       const trash = trashOf(client(), bucket);
       const result = await trash.emptySelected([selection], horizons.get(bucket)!, hasAllVersions, onProgress);
@@ -72,9 +73,7 @@ async function purge(purges: readonly Purge[], horizons: Horizons, hasAllVersion
   });
   const summary =
     deleted === 0 ? 'Nothing was deleted.' : `Deleted forever. This has freed ${formatBytes(freedBytes)}.`;
-  const segments =
-    `the data of ${plural(largeObjects, 'large file')} stays in segments, which other files may need. ` +
-    'Swift clients store them in a bucket whose name ends with “_segments”';
+  const segments = `the data of ${plural(largeObjects, 'large file')} stays in segments, which other files may need`;
   if (rows.length === 0) return toastResult(summary, largeObjects > 0 ? [segments] : []);
   showDialog(
     <Dialog wide title={`${plural(rows.length, 'item')} not deleted`}>

@@ -1,6 +1,13 @@
 /** The versions of a file, also from before its moves. */
 import { Container } from '../../../../object-client/container.ts';
-import { type FileVersion, listHistory, MAX_VERSIONS } from '../../../../object-client/objects/history.ts';
+import {
+  deleteVersion,
+  type FileVersion,
+  listHistory,
+  MAX_VERSIONS,
+} from '../../../../object-client/objects/history.ts';
+import { Trash } from '../../../../object-client/objects/trash.ts';
+import { QuotaError } from '../../../../object-client/responses.ts';
 import { formatBytes, formatCount, formatDateTime } from '../../../web/format.ts';
 import {
   Badge,
@@ -19,7 +26,7 @@ import {
 } from '../../../web/ui.ts';
 import { client, isAdmin } from '../api.ts';
 import { downloadFile } from '../downloads.ts';
-import { displayName, type Entry, type Place, SNAPSHOTS } from '../places.ts';
+import { displayName, type Entry, locationOf, type Place, SNAPSHOTS } from '../places.ts';
 import { notifyChange, useResource } from '../resource.ts';
 import { isReadOnly } from '../rights.ts';
 
@@ -81,6 +88,15 @@ function columnsOf(place: Place, canRestore: boolean): Column<FileVersion>[] {
         label={`Download ${titleOf(version)}`}
         onClick={() => downloadFile({ ...place, name: version.name }, version.versionId)}
       />
+      {!isReadOnly() && !version.latest && (
+        <Button
+          small
+          kind="quiet"
+          icon="remove"
+          label={`Delete ${titleOf(version)}`}
+          onClick={() => confirmDeletion(place, version)}
+        />
+      )}
     </div>
   );
   const summary = ({ modifiedAt, name, bytes, isOfOtherFile }: FileVersion) => (
@@ -114,10 +130,29 @@ function confirmRestore(place: Place, version: FileVersion): void {
       const container = new Container(client(), place.account, place.bucket);
       if ((await container.getVersioning()) !== 'on')
         throw new Error('the bucket no longer keeps versions, so the current content would be lost. Turn on its trash');
+      const from = { name: version.name, versionId: version.versionId! };
+      const trash = new Trash(client(), locationOf({ ...place, isFolder: false }));
       await container
-        .copy({ container, name: version.name, versionId: version.versionId }, place.name)
+        .copy({ container, ...from }, place.name)
+        // A copy keeps the version in the list, and so is preferred. Its error says how to make room.
+        .catch((error) =>
+          error instanceof QuotaError ? trash.revert(from).catch(() => Promise.reject(error)) : Promise.reject(error),
+        )
         .finally(notifyChange);
       toast(`Restored ${titleOf(version)}.`);
+    },
+  });
+}
+
+function confirmDeletion(place: Place, version: FileVersion): void {
+  confirmAction({
+    title: `Delete ${titleOf(version)}?`,
+    body: <p>The current content and the other versions stay. You cannot undo it.</p>,
+    action: 'Delete forever',
+    danger: true,
+    async run() {
+      await deleteVersion(new Container(client(), place.account, place.bucket), version).finally(notifyChange);
+      toast(`Deleted ${titleOf(version)}.`);
     },
   });
 }
