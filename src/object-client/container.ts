@@ -175,7 +175,7 @@ export class Container {
     expectStatus(subject, response, 201);
   }
 
-  postMove(phase: 'check' | 'begin' | 'finish', fields: object): Promise<Response> {
+  postMove(phase: 'check' | 'begin' | 'trash' | 'finish', fields: object): Promise<Response> {
     const [headers, body] = [{ 'content-type': 'application/json' }, utf8(JSON.stringify(fields))];
     return this.send('', { method: 'POST', query: { move: phase }, headers, body });
   }

@@ -439,6 +439,8 @@ const CHANGES = [
   'changeAttributes',
   'changeRetention',
   'undelete',
+  'moveDeletions',
+  'revertObject',
   'purgeVersions',
   'postBlock',
   'createUpload',

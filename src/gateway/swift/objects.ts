@@ -86,7 +86,10 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
   }
   if (headers['x-static-large-object'] !== undefined)
     return text(400, 'X-Static-Large-Object is reserved. Upload a manifest with ?multipart-manifest=put.');
-  return created(await core.putObject(context, { ...fields, body, md5: etag }));
+  const manifest = headers['x-object-manifest'] && (await core.manifestHeaders(context, fields.headers));
+  return created(
+    await core.putObject(context, { ...fields, headers: { ...fields.headers, ...manifest }, body, md5: etag }),
+  );
 }
 
 /** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end, as for a move. */

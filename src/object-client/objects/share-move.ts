@@ -4,7 +4,7 @@ import { describeExposures, type Exposure, findExposures, listSharedPaths, type 
 import { ignoreCodes, warningFor } from '../failures.ts';
 import { expectStatus, GatewayError, headerOf, jsonOf, unexpectedResponse } from '../responses.ts';
 import { cliOnly, phrase } from '../wording.ts';
-import { Trash } from './trash.ts';
+import { moveTrash, Trash } from './trash.ts';
 
 /** A request makes no progress while another client changes the shares of the bucket. */
 const MAX_REQUESTS = 200;
@@ -45,7 +45,8 @@ export class ShareMove {
       'the ACL or the policy of the destination differs, which no share can prevent',
     );
     this.hasBegun = isFolder && (await this.perform('begin')) !== null;
-    if (isFolder && !this.hasBegun) return this.beginWithoutShares(exposures);
+    if (isFolder && !this.hasBegun) await this.beginWithoutShares(exposures);
+    if (isFolder && from.container.name === to.container.name) await moveTrash(from.container, from.name, to.name);
     if (exposures.length === 0) return;
     const fact = 'What a share hid stays hidden at the destination';
     options.onNotice?.(`${fact}; see \`archipelago share ls\`.`, `${fact}.`);
@@ -56,8 +57,6 @@ export class ShareMove {
     const paths = await this.perform('finish');
     if (!paths) return false;
     this.options.onNotice?.('The shares and links have moved along.');
-    const notice = await this.describeTrashAtTarget().catch(warningFor('the trash of the new path'));
-    if (notice !== null) this.options.onNotice?.(notice);
     return true;
   }
 
@@ -75,16 +74,6 @@ export class ShareMove {
     // Only an account admin sees the retention.
     const warning = await report().catch(ignoreCodes('forbidden')).catch(warningFor('the trash of the new bucket'));
     if (warning) this.options.onNotice?.(warning);
-  }
-
-  private async describeTrashAtTarget(): Promise<string | null> {
-    const { session, account, name: container } = this.to.container;
-    const trash = new Trash(session, { account, container, name: this.to.name, isFolder: true });
-    // A policy may hide the trash.
-    const deleted = await trash.list(true).catch(ignoreCodes('forbidden'));
-    return deleted?.length
-      ? 'The trash has objects of the new path. If you restore them, they get the same access.'
-      : null;
   }
 
   private async beginWithoutShares(exposures: readonly Exposure[]): Promise<void> {

@@ -160,8 +160,10 @@ export class ObjectCommits {
 
   private removeSource(step: Step, from: ObjectKey, to: ObjectKey, target: ObjectRecord): void {
     const state = readObject(step, from, this.service.clock);
-    const marker = replaceObject(this.service, step, state, null, from.account === to.account ? 'move' : undefined);
-    if (marker === null || from.account !== to.account || from.container !== to.container) return;
+    // What leaves its bucket stays charged there, so that bucket's trash must list it.
+    const isRename = from.account === to.account && from.container === to.container;
+    const marker = replaceObject(this.service, step, state, null, isRename ? 'move' : undefined);
+    if (marker === null || !isRename) return;
     linkMove(step, from, numberOf(state.before!), numberOf(marker), { name: to.name, version: numberOf(target) });
   }
 

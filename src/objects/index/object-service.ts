@@ -70,6 +70,8 @@ import { type Step, type StepOptions, Steps } from './step.ts';
 import { StoredHashmaps } from './stored-hashmaps.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { deletedRuns, purgeRuns } from './trash/deletions.ts';
+import { moveDeletions, revertObject } from './trash/relocations.ts';
+import { followedKeys, followManifests } from './trash/retentions.ts';
 import { purgeableVersions, restorableVersions } from './trash/scans.ts';
 import { changeRetention, purgeVersions, undelete } from './trash/steps.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
@@ -239,6 +241,10 @@ export class ObjectService implements ObjectCalls {
     changeRetention(this, request, attempt);
   undelete = (request: Request<'undelete'>, attempt: Attempt | null = null): ReturnType<typeof undelete> =>
     undelete(this, request, attempt);
+  moveDeletions = (request: Request<'moveDeletions'>, attempt: Attempt | null = null): Promise<null> =>
+    moveDeletions(this, request, attempt);
+  revertObject = (request: Request<'revertObject'>, attempt: Attempt | null = null): Promise<Refused | null> =>
+    revertObject(this, request, attempt);
 
   purgeVersions(request: Request<'purgeVersions'>, attempt: Attempt | null = null): ReturnType<typeof purgeVersions> {
     return (request.isByRun ? purgeRuns : purgeVersions)(this, request, attempt);
@@ -410,8 +416,11 @@ export class ObjectService implements ObjectCalls {
     keys: readonly Uint8Array[],
     decide: (step: Step, state: ObjectState) => Result,
   ): Promise<Result> {
-    const allKeys = [...objectKeys(key), ...keys];
-    return this.steps.run(attempt, allKeys, (step) => decide(step, readObject(step, key, this.clock)));
+    const allKeys = [...objectKeys(key), ...followedKeys(key), ...keys];
+    return this.steps.run(attempt, allKeys, (step) => {
+      followManifests(step, key);
+      return decide(step, readObject(step, key, this.clock));
+    });
   }
 
   private unlessExpired(object: ObjectRecord | null): ObjectRecord | null {
