@@ -26,7 +26,11 @@ const MISMATCHES: Readonly<Record<core.SegmentMismatch, string>> = {
 export async function download(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const { headers, query } = request;
   if (query.get('multipart-manifest') === 'get') return downloadManifest(request, context);
-  const object = await core.getObject(context);
+  const object = await core.getObject(context).catch((error: unknown) => {
+    // Swift clients send a HEAD before they delete or overwrite an object.
+    if (error instanceof core.LostSegments && request.method === 'HEAD') return core.getOwnContent(context);
+    throw error;
+  });
   const isPart = object.large?.kind === 'static' && query.has('part-number');
   const response = isPart ? await downloadPart(request, context, object) : downloadResponse(object, headers);
   const shown = adaptToRclone(request, object, response.headers);

@@ -6,6 +6,7 @@ import { deleteLargeObject } from './large-objects.ts';
 import { formatJson, formOf, listResponse, objectFields } from './listing.ts';
 import { ACCOUNT_PREFIX, isCopy, isReading, isTrue, type SwiftRequest } from './parsing.ts';
 import { empty, timestamp } from './responses.ts';
+import { deletionLabel } from './trash.ts';
 
 const MARKER_TYPE = 'application/x-deleted;swift_versions_deleted=1';
 const MD5_OF_NOTHING = 'd41d8cd98f00b204e9800998ecf8427e';
@@ -24,7 +25,7 @@ export async function handleVersions(request: SwiftRequest, context: core.Object
   const version = versionIn(request);
   // Without versioning, `null` is the only version.
   if (version === undefined || (version === 'null' && context.found.container?.versioning === undefined))
-    return isReading(method) ? withVersion(await next(request, context), context) : next(request, context);
+    return handleCurrent(request, context, next);
   if (isReading(method)) {
     // Swift reserves the ids for owners, even that of the current version.
     if (version !== 'null' && query.get('version-id')) core.enforceVersionAccess(context);
@@ -39,8 +40,16 @@ export async function handleVersions(request: SwiftRequest, context: core.Object
     const opened = await core.openVersion(context, version);
     if (opened.found.object?.slo) return deleteLargeObject(request, opened, deleteConditions(request), version);
   }
-  const { version: deleted, current = 'null' } = await core.deleteVersion(context, version, deleteConditions(request));
+  const remove = () => core.deleteVersion(context, version, deleteConditions(request));
+  const deletion = deletionLabel(request);
+  const { version: deleted, current = 'null' } = await core.withOwnSegments(context, { deletion, version }, remove);
   return empty(204, { 'x-object-version-id': deleted, 'x-object-current-version-id': current });
+}
+
+async function handleCurrent(request: SwiftRequest, context: core.ObjectContext, next: ObjectHandler) {
+  const handle = () => next(request, context);
+  if (request.method === 'DELETE') return core.withOwnSegments(context, { deletion: deletionLabel(request) }, handle);
+  return isReading(request.method) ? withVersion(await handle(), context) : handle();
 }
 
 /** Returns the version that a request selects. For a copy, it is that of the source. */
@@ -138,7 +147,8 @@ async function restore(
   if ((match ?? noneMatch) !== undefined) throw invalid('PUT ?version-id takes no conditions.');
   const { container, name } = context.resource;
   const headers = { destination: `${encodeURIComponent(container)}/${encodeURIComponent(name)}` };
-  const query = new URLSearchParams({ 'version-id': String(version), 'multipart-manifest': 'get' });
+  const query = new URLSearchParams({ 'version-id': String(version) });
+  if ((await core.restoreSegmentsOf(context, version)) !== 'replaced') query.set('multipart-manifest', 'get');
   return next({ ...request, method: 'COPY', headers, query }, context);
 }
 

@@ -51,6 +51,8 @@ export interface RestorableVersion extends Undeletion, Candidate, Pick<ObjectRec
   /** Present if the request has `deletions`. */
   readonly deletion?: DeletionMark;
   readonly isSnapshot?: true;
+  /** The current object is a dynamic manifest with the same prefix, so only the segments can differ. */
+  readonly isSameManifest?: true;
   /** A move has left the name since this version. */
   readonly hasMoved?: true;
   /** See `lostShare`. */

@@ -10,7 +10,7 @@ requireTools(['swift'])('the trash of a bucket', () => {
     const { type } = startReader(await startCluster({ nodes: 1 }));
     await type(`
       eval "$(archipelago account create lab | grep '^export ')"
-      for bucket in box box_segments; do archipelago objects trash object:/lab/$bucket 30d; done
+      archipelago objects trash object:/lab/box 30d
       seq 400000 > large && truncate -s 3M large
       archipelago volume import large disk --label archipelago/account=lab
       archipelago volume snapshot disk monday
@@ -20,11 +20,7 @@ requireTools(['swift'])('the trash of a bucket', () => {
       echo mistake | swift upload box - --object-name image
       swift delete box large
       archipelago gc run --now`);
-    const restore = 'archipelago objects restore object:/lab/box -r --at $before';
-    expect(await type(`${restore} # fails`)).toContain('its segment object:/lab/box_segments/large/');
-    expect(await type(`archipelago objects restore object:/lab/box_segments/large -r; ${restore}`)).toBe(
-      'Restored 3 objects.\nRestored 1 object.\n',
-    );
+    expect(await type('archipelago objects restore object:/lab/box -r --at $before')).toBe('Restored 2 objects.\n');
     await type(`
       archipelago objects empty-trash object:/lab/box --all-versions --yes
       archipelago sync object:/lab/box copy

@@ -1,10 +1,14 @@
 /** The logic of the trash page and the versions dialog, against the real gateway. */
 import { expect, it } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { silentLog } from '../../../src/base/index.ts';
 import { listTrash, nameOf, trashOf } from '../../../src/gateway/files/web/trash/contents.ts';
 import { copyObjects, removeObjects } from '../../../src/object-client/objects/change.ts';
 import { selectionOf } from '../../../src/object-client/objects/deletions.ts';
-import { listHistory } from '../../../src/object-client/objects/history.ts';
+import { deleteVersion, listHistory } from '../../../src/object-client/objects/history.ts';
 import { withSession } from '../../../src/object-client/session.ts';
+import { LifecycleWalk } from '../../../src/objects/index/lifecycle/walk.ts';
+import { ObjectService } from '../../../src/objects/index.ts';
 import { startGateway } from '../../object-client/support.ts';
 
 async function startTrash() {
@@ -80,5 +84,28 @@ it('lists the versions of a file from all its names, each content once and with 
       { name: 'b', bytes: 3, latest: false, modifiedAt: before!.modifiedAt },
       { name: 'a', bytes: 2, latest: false },
     ]);
+    const trashBytes = async () => (await trashOf(session, 'box').status()).trashBytes;
+    const used = await trashBytes();
+    await deleteVersion(container, (await listHistory(container, 'c'))[1]!);
+    expect(await trashBytes()).toBe(used - 3);
+  });
+});
+
+it('keeps a row until the time that it shows, and then frees its quota', async () => {
+  const { discard, sessionOf, index } = await startTrash();
+  await discard('a');
+  await withSession(sessionOf(), async (session) => {
+    const [row] = (await listTrash(session, ALL)).rows;
+    expect(Date.parse(row!.expiresAt!) - Date.parse(row!.deletedAt)).toBe(3_600_000);
+    const clock = new ManualClock();
+    const walk = new LifecycleWalk(new ObjectService({ ...index.options, clock }), silentLog);
+    const stateAt = async (wallMs: number) => {
+      clock.advance(wallMs - clock.wallMs());
+      await walk.run(() => false);
+      const { rows, buckets } = await listTrash(session, ALL);
+      return [rows.length, buckets[0]!.usedBytes];
+    };
+    expect(await stateAt(Date.parse(row!.expiresAt!) - 1)).toEqual([1, 1]);
+    expect(await stateAt(Date.parse(row!.expiresAt!) + 60_000)).toEqual([0, 0]);
   });
 });

@@ -134,6 +134,45 @@ requireTools(['chromium'])('the trash of the files page', () => {
     expect(await site.names()).toEqual(['notes (2)', 'notes/a']);
   });
 
+  it('asks before it restores a folder whose name a file has taken, and shows its progress', async () => {
+    const site = await startSite();
+    await site.store({ 'N/a': 'inside', 'N/sub/b': 'deeper' });
+    await site.request('PUT', 'box/N', '', { 'content-type': 'application/directory' });
+    await site.request('POST', 'box?trash=set&retention=3600');
+    for (const name of ['N', 'N/a', 'N/sub/b'])
+      await site.request('DELETE', `box/${name}`, undefined, { 'x-deletion-id': 'd1', 'x-deletion-folder': 'N' });
+    await site.store({ N: 'file' });
+    const page = await site.open(browser(), { route: '#/trash' });
+    await press(page, 'Restore N');
+    await see(page, 'has its name now');
+    await inspect(page, 'trash-folder-taken');
+    const { promise: isSeen, resolve } = Promise.withResolvers<void>();
+    await page.route(/trash=restore/, (route) => isSeen.then(() => route.continue()));
+    await press(page, 'Keep both');
+    await see(page.locator('.toast'), 'Restoring');
+    await inspect(page, 'trash-progress');
+    resolve();
+    await see(page, 'No deleted files here');
+    expect(await site.names()).toEqual(['N', 'N (2)', 'N (2)/a', 'N (2)/sub/b']);
+  });
+
+  it('restores a version at a full quota, and deletes a single one', async () => {
+    const site = await startSite();
+    await site.store();
+    await site.request('POST', 'box?trash=set&retention=3600');
+    await site.request('POST', 'box', undefined, { 'x-container-meta-quota-bytes': '12' });
+    for (const content of ['first', 'second']) await site.store({ 'a.txt': content });
+    const page = await site.open(browser(), { route: '#/files/demo/box' });
+    await press(page, 'Actions for a.txt', /^Versions/, /^Restore the version/, 'Restore');
+    await seeGone(page.getByRole('dialog'));
+    expect(String((await site.request('GET', 'box/a.txt')).body)).toBe('first');
+    await press(page, 'Actions for a.txt', /^Versions/);
+    await see(page.getByRole('dialog'), '6 B');
+    await inspect(page, 'versions-delete');
+    await press(page, /^Delete the version/, 'Delete forever');
+    await see(page, '5 B used');
+  });
+
   it('restores a version from before a rename, and drops earlier versions only on request', async () => {
     const site = await startSite();
     await site.store();

@@ -30,6 +30,33 @@ it('keeps the retention and the lifecycle rules apart, and versioning enabled', 
   expect(await trash()).toMatchObject({ retentionSeconds: 90, versioning: 'on' });
 });
 
+it('reports versioning only if a client has asked for it, and never to rclone, which would purge it', async () => {
+  const { anna, trash } = await start();
+  const statusFor = async (agent: string) => {
+    const command = new s3.GetBucketVersioningCommand({ Bucket });
+    command.middlewareStack.add(
+      (next) => (args) => {
+        (args.request as { headers: Record<string, string> }).headers['user-agent'] = agent;
+        return next(args);
+      },
+      { step: 'finalizeRequest' },
+    );
+    return (await anna.send(command)).Status;
+  };
+  const statuses = async () => [await statusFor('terraform'), await statusFor('rclone/v1.60.1')];
+  expect(await statuses()).toEqual([undefined, undefined]);
+  await trash('set&retention=off');
+  expect(await statuses()).toEqual([undefined, undefined]);
+  await anna.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }));
+  await trash('set&retention=60');
+  expect(await statuses()).toEqual(['Enabled', undefined]);
+  await trash('set&retention=off');
+  for (const Status of ['Suspended', 'Enabled'] as const) {
+    await anna.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status } }));
+    expect(await statuses()).toEqual([Status, Status]);
+  }
+});
+
 it('restores a multipart object with its ETag, parts, tags and version id', async () => {
   const { anna, trash } = await start();
   const object = { Bucket, Key: 'a' };

@@ -1,6 +1,6 @@
 /** The operations on a bucket itself, and ListBuckets. */
 import * as core from '../../../objects/index.ts';
-import type { HttpResponse } from '../../object-http/exchange.ts';
+import { firstHeader, type HttpResponse } from '../../object-http/exchange.ts';
 import { escapeXml } from '../../object-http/xml.ts';
 import { S3Error } from '../errors.ts';
 import { bucketRoutes, empty, type Route, type S3Request } from '../request.ts';
@@ -18,7 +18,7 @@ const setting = (
   operation: string,
   subresource: string,
   permission: core.Permission,
-  render: (record: core.ContainerRecord | null) => HttpResponse,
+  render: (record: core.ContainerRecord | null, request: S3Request) => HttpResponse,
 ) =>
   ({
     operation,
@@ -26,7 +26,7 @@ const setting = (
     subresource,
     action: 'administer',
     permission,
-    handle: async (_request: S3Request, context: core.ContainerContext) => render(recordOf(context)),
+    handle: async (request: S3Request, context: core.ContainerContext) => render(recordOf(context), request),
   }) as const;
 
 export const BUCKET_ROUTES: readonly Route[] = [
@@ -71,8 +71,8 @@ export const BUCKET_ROUTES: readonly Route[] = [
       permission: 's3:PutBucketVersioning',
       handle: putVersioning,
     },
-    setting('GetBucketVersioning', 'versioning', 's3:GetBucketVersioning', (record) =>
-      xmlResponse('VersioningConfiguration', { Status: record?.versioning && VERSIONING_STATUS[record.versioning] }),
+    setting('GetBucketVersioning', 'versioning', 's3:GetBucketVersioning', (record, request) =>
+      xmlResponse('VersioningConfiguration', { Status: versioningStatus(record, request) }),
     ),
     {
       ...setting('GetBucketLocation', 'location', 's3:GetBucketLocation', (record) =>
@@ -99,6 +99,13 @@ export function recordOf(context: core.ContainerContext): core.ContainerRecord |
   const { container } = context.found;
   if (container === null && !core.isVirtual(context.core, context.resource)) throw new S3Error('NoSuchBucket');
   return container;
+}
+
+/** `rclone purge` deletes all versions if it gets a status, so no bucket with a trash shows one to rclone. */
+function versioningStatus(record: core.ContainerRecord | null, { headers }: S3Request): string | undefined {
+  if (record?.versioning === undefined || !core.isVersioningRequested(record)) return undefined;
+  const isRclone = firstHeader(headers, 'user-agent')?.startsWith('rclone/');
+  return isRclone && core.servesTrash(record) ? undefined : VERSIONING_STATUS[record.versioning];
 }
 
 async function listBuckets({ query }: S3Request, context: core.RequestContext): Promise<HttpResponse> {

@@ -91,9 +91,9 @@ function refuseLessThanManifests(step: Step, place: ContainerName, wantedMs: num
   const manifests = manifestsOf(place);
   if (manifests === null || wantedMs >= keptMs(step, manifests)) return;
   throw new ArchipelagoError(
-    'conflict',
-    `${place.container} has the segments of ${manifests.container}, and must keep old versions as long`,
-    { hint: `change the trash or the versioning of ${manifests.container}, which applies to both` },
+    'invalid-argument',
+    `${place.container} has the segments of ${manifests.container}, and must keep old versions as long. ` +
+      `Change the trash or the versioning of ${manifests.container}, which applies to both.`,
   );
 }
 

@@ -112,7 +112,7 @@ function selectVersions({ newest, versions }: NameSlice, { atMs, deletions, vers
   const index = versions.findIndex((each) => (atMs === undefined ? !each.isMarker : writtenAt(each) <= atMs));
   if (index === -1) return { indexes: [], mayHaveOlder: true };
   const version = versions[index]!;
-  const isCurrent = !newest.isMarker && hasSameState(version, newest);
+  const isCurrent = !newest.isMarker && hasSameState(version, newest) && !isDynamic(version);
   return version.isMarker || isCurrent ? NOTHING : { indexes: [index], mayHaveOlder: false };
 }
 
@@ -139,6 +139,7 @@ async function describeVersion(
     newest: numberOf(newest),
     current: current && { etag: current.etag, modifiedAtMs: current.modifiedAtMs },
     isManifest: isManifest(version),
+    ...(current && isDynamic(version) && hasSameState(version, current) && { isSameManifest: true }),
     ...(newer.some(({ isMoved }) => isMoved) && { hasMoved: true }),
     ...(version.snapshot && { isSnapshot: true }),
     ...(deletions && { deletion: markOf(key, deletion) }),
@@ -150,6 +151,9 @@ async function describeVersion(
     ...(marker && { readers: marker.readers ?? '' }),
   };
 }
+
+/** Two such versions can be equal, and have other content. */
+const isDynamic = (record: ObjectRecord) => isManifest(record) && record.slo === undefined;
 
 function markOf({ name }: ObjectKey, marker: ObjectRecord): DeletionMark {
   const length = marker.deletion?.folderLength;

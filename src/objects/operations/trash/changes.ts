@@ -73,8 +73,9 @@ export async function revertObject(bucket: ContainerContext, name: string, from:
   const target = await inspectOther(bucket, { ...source.resource, name });
   enforceEffect(target, 'write');
   if (!(await isSupported(bucket)))
-    throw new ArchipelagoError('conflict', 'a restore at a full quota needs feature level 8', {
-      hint: 'delete a version to make room, or ask the operator to finish the upgrade',
-    });
+    throw new ArchipelagoError(
+      'invalid-argument',
+      'revert needs feature level 8. The operator must finish the upgrade.',
+    );
   unlessRefused(await bucket.core.index.revertObject({ ...target.resource, from }));
 }

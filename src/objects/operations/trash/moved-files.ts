@@ -155,7 +155,7 @@ export class MovedFiles {
     }
   }
 
-  /** Throws rather than leave out a file whose version has just gone, or that an owner of version 0.7.0 cannot select. */
+  /** Throws, so that the client repeats the page, if the version has just gone, or the owner has version 0.7.0. */
   private async rowOf({ name, version }: NamedNumber): Promise<RestorableVersion> {
     for (let cursor: string | null = ''; cursor !== null; ) {
       const page: Awaited<ReturnType<ObjectCore['index']['restorableVersions']>> =
@@ -164,9 +164,7 @@ export class MovedFiles {
       if (row !== undefined) return row;
       cursor = page.next;
     }
-    throw new ArchipelagoError('conflict', `the earlier version of a file that was moved from ${name} is unavailable`, {
-      hint: 'repeat the restore; during an upgrade, restore the former name instead',
-    });
+    throw new ArchipelagoError('unavailable', `the index has not listed version ${version} of a moved file`);
   }
 
   private isSelected(name: string): boolean {

@@ -46,7 +46,7 @@ interface Restore extends RestoreOptions {
 }
 
 /** A widened object was copied, and has a reader that it lacked at its deletion. */
-type Outcome = 'copied' | 'widened' | Undeletion | Omit<SkippedObject, 'name'>;
+type Outcome = 'unchanged' | 'copied' | 'widened' | Undeletion | Omit<SkippedObject, 'name'>;
 
 /** `to` is the present name of a moved file, whose object the version replaces. */
 type Row = RestorableVersion & { readonly to?: string };
@@ -124,6 +124,7 @@ function restoreRows(context: ContainerContext, rows: readonly Row[], restore: R
     await forEachBounded(rows, PARALLEL_NAMES, async (row) => {
       core.origin?.keepAlive();
       const outcome = await checkOrCopy(context, row, restore).catch(outcomeOf);
+      if (outcome === 'unchanged') return;
       result.restored.add(row.to ?? row.name);
       if (typeof outcome === 'string') result.widened += Number(outcome === 'widened');
       else if ('reason' in outcome) result.skip(row.to ?? row.name, outcome);
@@ -164,6 +165,7 @@ async function checkOrCopy(bucket: ContainerContext, row: Row, restore: Restore)
   if (row.lostShare !== null && restore.mayExpose) enforceEffect(context, 'grant-access');
   const segments = row.isManifest ? await restoreSegments(context, restore.mayExpose) : 'current';
   if (typeof segments === 'object') return { reason: 'missing-segment', path: segments.missing };
+  if (row.isSameManifest && isInPlace && segments === 'current') return 'unchanged';
   // With its original time, the object would soon be deleted by the same lifecycle rule again.
   const expiry = currentExpiry(restore.rules, row, row.modifiedAtMs);
   const needsCopy = segments === 'replaced' || (expiry !== null && expiry.atMs <= context.wallMs + DAY_MS);

@@ -1,6 +1,7 @@
 /** The trash commands, against a gateway in this process. */
 import { renameSync } from 'node:fs';
 import { expect, it, vi } from 'vitest';
+import { json, text } from '../../../../src/gateway/object-http/exchange.ts';
 import { parseLocation } from '../../../../src/object-client/location.ts';
 import { copyObjects } from '../../../../src/object-client/objects/change.ts';
 import { withSession } from '../../../../src/object-client/session.ts';
@@ -118,4 +119,28 @@ it.each([
   const result = await output(`restore @/old/a --deletion ${deletionId} --to ${to}`);
   expect(result).toMatch(typeof expected === 'string' ? 'Restored 1 object' : expected);
   expect(await names()).toEqual(typeof expected === 'string' ? [expected, 'folder/x'].sort() : ['folder/x']);
+});
+
+it('restores a deleted file and an earlier time under the new name of their folder', async () => {
+  const { output, store, names, request } = await start({ 'P/kept': 'good', 'P/x': 'x' });
+  await output('rm @/P/x');
+  const at = new Date(Date.now() + 1).toISOString();
+  await new Promise((resolve) => setTimeout(resolve, 3));
+  await store({ 'P/kept': 'ruined' });
+  await output('mv @/P @/Q');
+  expect([await output('restore @/Q/x'), await output(`restore @ -r --at ${at}`)]).toEqual([
+    'Restored 1 object.',
+    'Restored 1 object.',
+  ]);
+  expect([await names(), String((await request('GET', 'box/Q/kept')).body)]).toEqual([['Q/kept', 'Q/x'], 'good']);
+});
+
+it('renames a folder at a gateway of version 0.7.0, restores with its safe option, and quotes a hint', async () => {
+  const { output, intercept, requests, request, run } = await start({ 'P/kept': '', 'P/x': '' });
+  intercept(async ({ url }, handle) => (url.endsWith('move=trash') ? text(400, 'Unknown phase.') : handle()));
+  for (const line of ['rm @/P/x', 'mv @/P @/Q', 'restore @/P/x']) expect(await output(line)).not.toMatch(/^failed/);
+  expect(requests.find((line) => line.includes('trash=restore'))).toContain('keep-access=true');
+  await request('PUT', 'a;b');
+  intercept(async ({ url }, handle) => (url.includes('_segments') ? json({ versioning: 'off' }) : handle()));
+  expect((await run('trash object:/demo/a;b 30d')).stdout).toContain("trash 'object:/demo/a;b_segments' 30d");
 });
