@@ -39,6 +39,8 @@ type LimitReason =
   | { readonly kind: 'referrer'; readonly host: string }
   /** The object is a manifest, and a download also needs access to its segments. */
   | { readonly kind: 'segments' }
+  /** A suspension blocks the access, or the user has no key. */
+  | { readonly kind: 'suspended' }
   /** The link serves nothing until the move of its folder has finished. */
   | { readonly kind: 'move' };
 

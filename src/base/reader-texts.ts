@@ -53,6 +53,7 @@ function describeLimit(limit: ReaderLimit): string {
   if (limit.kind === 'except') return `except ${limit.names.join(', ')}`;
   if (limit.kind === 'condition') return `depending on ${limit.keys.join(', ')}`;
   if (limit.kind === 'names') return `${limit.effect === 'Allow' ? 'only' : 'except'} ${limit.patterns.join(', ')}`;
+  if (limit.kind === 'suspended') return 'suspended for now';
   if (limit.kind === 'segments') return 'only with access to its segments';
   return limit.kind === 'referrer' ? `with the referrer ${limit.host}` : 'once the move has finished';
 }

@@ -1,5 +1,11 @@
 /** Shows an account's admins who can read its objects. */
-import type { OpenPathPage, ReaderList } from '../../base/index.ts';
+import {
+  forEachBounded,
+  type ListedReader,
+  type OpenPathPage,
+  REVOKED_HASH,
+  type ReaderList,
+} from '../../base/index.ts';
 import { MAX_NAME_BYTES } from '../core/records.ts';
 import type { Lookup } from '../policy/decision.ts';
 import type { ContainerContext } from './containers.ts';
@@ -7,6 +13,8 @@ import { enforce, inspectOther, isAllowed, isOwner, isVirtual, type RequestConte
 import { allowsEffect } from './effects.ts';
 import { ReaderSurvey, type SurveyScope } from './reader-survey.ts';
 import { ObjectError } from './types.ts';
+
+const PARALLEL_LOOKUPS = 16;
 
 /** A name that is empty or ends with a slash is a folder. Neither it nor the bucket needs to exist. */
 export async function getReaders(context: ContainerContext, name: string): Promise<ReaderList> {
@@ -18,7 +26,26 @@ export async function getReaders(context: ContainerContext, name: string): Promi
   const { found } = name === '' ? context : await inspectOther(context, { account, container, name });
   if (![null, name || null].every((path) => mayShow(context, found, container, path)))
     throw new ObjectError('forbidden', account);
-  return (await surveyFor(context)).readersOf(container, name);
+  const list = await (await surveyFor(context)).readersOf(container, name);
+  return { ...list, readers: await markSuspended(context, list.readers) };
+}
+
+/** Such readers stay in the list, because a resumption or a new key returns their access. */
+async function markSuspended({ core, resource }: RequestContext, readers: readonly ListedReader[]) {
+  const { authentication } = core;
+  const isActive = async ({ kind, name }: ListedReader) => {
+    const [account = '', user = ''] = name.split(':');
+    if (!(await authentication.isOpen(resource.account, kind === 'temporary-url'))) return false;
+    if (kind === 'account' || kind === 'admins') return authentication.isOpen(account);
+    const found = kind === 'user' ? (await authentication.users.user(account, user))?.user : undefined;
+    return found === undefined || found.keyHash !== REVOKED_HASH || Boolean(found.keys?.length || found.sso);
+  };
+  const marked = [...readers];
+  await forEachBounded(readers.entries(), PARALLEL_LOOKUPS, async ([place, reader]) => {
+    if (!(await isActive(reader)))
+      marked[place] = { ...reader, limits: [...(reader.limits ?? []), { kind: 'suspended' }] };
+  });
+  return marked;
 }
 
 export async function listOpenPaths(

@@ -10,6 +10,7 @@ import {
   type ReaderLimit,
   type ReaderList,
 } from '../../base/index.ts';
+import { PROJECT_ID } from '../auth/projects.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
 import { objectsOf } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
@@ -249,7 +250,9 @@ const namesOfParty = ({ kind, name }: ListedReader) => (['account', 'admins', 'u
 const namesOfLimit = (limit: ReaderLimit) => (limit.kind === 'except' ? limit.names : (limit.principals ?? []));
 
 function withoutNames({ limits: before = [], ...reader }: ListedReader, absent: ReadonlySet<string>): ListedReader[] {
-  if (namesOfParty(reader).some((name) => absent.has(name))) return [];
+  // The first token of a Keystone project creates its account, which then has the ACLs and policies that name it.
+  const isAwaited = reader.cause !== 'share' && PROJECT_ID.test(reader.name.split(':')[0]!);
+  if (!isAwaited && namesOfParty(reader).some((name) => absent.has(name))) return [];
   const limits = before.flatMap((limit): ReaderLimit[] => {
     if (namesOfLimit(limit).length === 0) return [limit];
     const names = namesOfLimit(limit).filter((name) => !absent.has(name));

@@ -2,9 +2,9 @@
 import {
   abbreviate,
   describeReaders,
+  type ListedReader,
   type OpenPath,
   plural,
-  type ReaderCause,
   type ResetReport,
   type ReviewItem,
 } from '../../base/index.ts';
@@ -22,7 +22,7 @@ const USERS = {
   operator: ['superuser', 'keeps all keys; the operator replaces them with `account key`'],
 } as const;
 /** The reset has ended the other causes. */
-const KINDS: Partial<Record<ReaderCause, ReviewItem['kind']>> = {
+const KINDS: Partial<Record<ListedReader['cause'], ReviewItem['kind']>> = {
   share: 'share',
   'swift-acl': 'acl',
   'bucket-acl': 'acl',

@@ -30,7 +30,7 @@ requireTools(['chromium'])('the readers on the files page', () => {
     await site.post('', { 'x-account-group-old': '' });
     await site.cluster.admin.request('removeUser', { account: 'demo', user: 'carl' });
     const page = await site.open(browser(), { route: '#/files/demo/box/Trip' });
-    const namesRemoved = async () => /carl|\bold\b/.test(await page.locator('body').innerText());
+    const namesRemoved = async () => (await page.getByText(/carl|\bold\b/).count()) > 0;
     await see(page, 'Files here can be read by the admins of other.');
     await eventually(() => page.locator('tbody .badge').allTextContents()).toEqual(['Hidden']);
     await press(page, 'Actions for plan.txt', 'Share…');

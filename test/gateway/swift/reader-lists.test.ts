@@ -8,6 +8,7 @@ import {
   type ReaderList,
   readersBeyond,
 } from '../../../src/base/index.ts';
+import { newAccountCluster } from '../../services/accounts/account-cluster.ts';
 import { allow, deny, raw, setPolicy, store, USERS } from '../s3/access.ts';
 import { s3World } from '../s3/world.ts';
 import { send } from './client.ts';
@@ -148,6 +149,35 @@ it('does not promise the content of a large object', async () => {
   expect((await readersOf('big')).map(({ rights, limits }) => [rights, limits])).toEqual([
     [['read'], [{ kind: 'segments' }]],
     [['write', 'delete'], undefined],
+  ]);
+});
+
+it('lists a Keystone project that has no account yet, but no other unknown name', async () => {
+  const { post, readersOf } = await startWorld();
+  const project = 'a1'.repeat(16);
+  await post('/bucket', { 'x-container-read': `gone,${project}` });
+  expect((await readersOf('a')).map(({ name }) => name)).toEqual([project]);
+});
+
+it('keeps suspended readers, and marks them', async () => {
+  const { addUser, store, admin, finish, request } = await newAccountCluster();
+  const anna = await addUser('demo:anna');
+  for (const user of ['demo:ben', 'other:bob', 'third:tom']) await addUser(user);
+  const headers = { 'x-container-read': 'other,other:bob,third', 'x-container-meta-temp-url-key': 'secret' };
+  await store(anna, { method: 'PUT', path: 'demo/box', headers });
+  for (const [account, user] of [
+    ['demo', 'ben'],
+    ['other', 'bob'],
+  ] as const)
+    await finish(admin.request('suspendUser', { account, user }));
+  const { readers }: ReaderList = JSON.parse(
+    String((await request({ method: 'GET', path: 'demo/box?readers=a' }, anna)).body),
+  );
+  expect(readers.map(({ name, limits }) => `${name} ${limits?.[0]?.kind}`)).toEqual([
+    'other suspended',
+    'other:bob suspended',
+    'third undefined',
+    'demo/box suspended',
   ]);
 });
 

@@ -21,7 +21,3 @@ export function sharesAbove<Row>(shares: ReadonlyMap<string, Row>, name: string)
   }
   return rows;
 }
-
-export function audienceOf(shares: Shares, name: string) {
-  return { hasLink: sharesAbove(shares, name).some((row) => row.x_object_public !== undefined) };
-}

@@ -56,7 +56,7 @@ export async function readOtherAccess(session: Session, bucket: Omit<Place, 'nam
 export function describeDenials(list: ReaderList | null): string[] {
   const [denied = [], readers = []] = [list?.denied.filter(isBySharing), list?.readers.filter(isBySharing)];
   const isLimited = ({ limits = [] }: ListedReader) =>
-    limits.some(({ kind }) => kind !== 'move' && kind !== 'segments');
+    limits.some(({ kind }) => ['except', 'condition', 'names'].includes(kind));
   const say = (verb: string, each: readonly ListedReader[]) =>
     each.length === 0
       ? []
