@@ -44,6 +44,8 @@ const SAMPLES: readonly Sample[] = [
   ['GET', BUCKET, '?trash=list&prefix=d/&shallow=true&cursor=YQ'],
   ['POST', BUCKET, `?trash=restore&prefix=d/&since=${TIME}&expose=true&cursor=YQ`],
   ['POST', BUCKET, `?trash=restore&name=d/old&at=${TIME}`],
+  ['POST', BUCKET, '?trash=revert&name=d/a&from=d/old&version=2'],
+  ['POST', BUCKET, '?move=trash', {}, { from: 'd', to: 'e/' }],
   ['POST', BUCKET, '?trash=empty&prefix=d&all-versions=true&horizon=9&cursor=YQ'],
   ['GET', ACCOUNT, '?usage&cursor=a'],
   ['GET', BUCKET, '?search=e&prefix=d/&marker=d/a&limit=1&times'],
