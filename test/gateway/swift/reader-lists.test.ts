@@ -142,6 +142,18 @@ it('does not take a Deny for some users as one for all', async () => {
   expect((await world.readersOf('')).map(describeLimits)).toEqual([' (except bucket/hr/* for other)']);
 });
 
+it('applies the Deny of an account to its users, and to its own links and temporary URLs', async () => {
+  const world = await startWorld();
+  await store(world, 'a');
+  await world.post('/bucket', { 'x-container-meta-temp-url-key': 'secret' });
+  await world.post('/bucket/a', { 'x-object-sharing': 'read=other:bob', 'x-object-public': 'true' });
+  const viewers = async () => (await world.readersOf('a')).map(({ kind, rights }) => rights[0] === 'read' && kind);
+  await setPolicy(world, deny('other', 'GetObject'));
+  expect(await viewers()).toEqual(['link', 'temporary-url']);
+  await setPolicy(world, deny('demo', 'GetObject'));
+  expect(await viewers()).toEqual(['user', false]);
+});
+
 it('does not promise the content of a large object', async () => {
   const { viaSwift, post, readersOf } = await startWorld();
   await viaSwift({ method: 'PUT', path: 'demo/bucket/big', body: '', headers: { 'x-object-manifest': 'parts/big/' } });
