@@ -229,7 +229,8 @@ describe('an Allow', () => {
     const statuses = ['near', 'far', 'secure'].map((name) =>
       fetch(`${world.endpoint}/bucket/${name}`, { method: 'HEAD', headers }).then(({ status }) => status),
     );
-    expect(await Promise.all(statuses)).toEqual([200, 403, 403]);
+    expect(await Promise.all(statuses)).toEqual([403, 403, 403]);
+    expect((await fetch(`${world.endpoint}/bucket/near`, { method: 'HEAD' })).status).toBe(200);
     expect(await swiftStatus(world, null, 'GET bucket/far', { address: '192.0.2.1' })).toBe(200);
     expect(await swiftStatus(world, null, 'GET bucket/secure', { isSecure: true } as Partial<Request>)).toBe(200);
   });

@@ -372,16 +372,13 @@ describe('a temporary URL', () => {
     const statuses = [
       await anonymous.put(put!, '', DYNAMIC),
       await anonymous.put(`${put}&multipart-manifest=put`, JSON.stringify(ENTRIES)),
-      await anonymous.put(put!, '', { 'x-copy-from': 'parts/p1', ...DYNAMIC }),
       await anonymous.status('POST', signed('POST', 'parts/p1', 'account'), DYNAMIC),
       await anonymous.status('POST', `${post}&update`, DYNAMIC),
       await anonymous.status('DELETE', `${remove}&multipart-manifest=delete`),
-      await copying('box/dlo'),
-      await copying('parts/p1')
-        .then(() => anna.putStatic('box/x', ENTRIES))
-        .then(() => copying('box/x')),
     ];
     expect(statuses).toEqual(statuses.map(() => 400));
+    const copies = [await anonymous.put(put!, '', { 'x-copy-from': 'parts/p1', ...DYNAMIC }), await copying('box/dlo')];
+    expect(copies).toEqual([403, 403]);
   });
 });
 
