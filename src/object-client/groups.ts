@@ -1,5 +1,7 @@
 /** The groups of an account, and the names by which shares and groups refer to users. */
 import { ArchipelagoError } from '../base/portable.ts';
+import { ignoreCodes } from './failures.ts';
+import { listMembers } from './keys.ts';
 import { ACCOUNT_PREFIX, fromHeader, type Session, toHeader } from './protocol.ts';
 import { expectStatus, GatewayError } from './responses.ts';
 
@@ -48,6 +50,8 @@ async function updateGroup(session: Session, name: string, named: string[], revo
     throw new ArchipelagoError('not-found', `the account '${session.account}' has no group '${name}'`);
   const present = before?.members ?? [];
   if (named.length === 0 && !revokes) return { name, members: present };
+  if (revokes) await refuseMemberNames(session, session.account, withoutGrantees(named, present));
+  else await checkNewNames(session, session.account, named);
   const members = revokes ? withoutGrantees(present, named.length > 0 ? named : present) : withGrantees(present, named);
   const headers = {
     [GROUP_HEADER + name]: toHeader(members.join(',')),
@@ -56,6 +60,23 @@ async function updateGroup(session: Session, name: string, named: string[], revo
   const response = await session.send({ method: 'POST', resource: [session.account], query: { update: '' }, headers });
   expectStatus(`the group '${name}'`, response, 202, 204);
   return { name, members };
+}
+
+/** A gateway of version 0.7.0 takes a member's plain name for another tenant's account. */
+export async function checkNewNames(session: Session, account: string, entries: readonly string[]): Promise<void> {
+  if (session.info['sharing']?.['checks_names'] !== true) await refuseMemberNames(session, account, entries);
+}
+
+/** Also guards the entries of a revocation that have matched nothing, since the member would keep its access. */
+export async function refuseMemberNames(session: Session, account: string, entries: readonly string[]): Promise<void> {
+  const names = entries.filter((entry) => /^\w[^:]*$/.test(entry)).map((entry) => entry.toLowerCase());
+  if (names.length === 0 || account !== session.account) return;
+  const members = await listMembers(session).catch(ignoreCodes('forbidden'));
+  const member = members?.find(({ name }) => names.includes(name.toLowerCase()));
+  if (member === undefined) return;
+  throw new ArchipelagoError('invalid-argument', `'${member.name}' alone names an account, and not your member`, {
+    hint: `write ${account}:${member.name} for the member, or ${ACCOUNT_PREFIX}${member.name} for the account`,
+  });
 }
 
 /** Repeats a read and its conditional write while other clients change the value between them. */

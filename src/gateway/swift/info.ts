@@ -56,6 +56,7 @@ export function infoOf(version: string): object {
       max_header_size: SHARING_LIMITS.grantBytes,
       max_groups: SHARING_LIMITS.groups,
       max_groups_size: SHARING_LIMITS.groupBytes,
+      checks_names: true,
     },
     slo: {
       max_manifest_segments: MANIFEST_LIMITS.segments,

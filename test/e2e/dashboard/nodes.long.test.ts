@@ -64,6 +64,17 @@ requireTools(['chromium'])('the Nodes page', () => {
     await inspect(page, 'disk-caches', table);
   });
 
+  it('names the members who lose access before it finishes an upgrade', async () => {
+    const [page, view] = [await open(), await cluster().admin('n1').request('clusterStatus')];
+    const excludedMembers = [{ account: 'partner', user: 'guest', sharedBy: ['lab', 'physics'] }];
+    const json = { manyWriters: [], uncountedNodes: [], excludedMembers };
+    await page.route('**/v1/cluster/upgrade', (route) => route.fulfill({ json }));
+    await showStatus(page, { ...view, level: view.latestLevel - 1 });
+    await page.getByRole('button', { name: 'Finish the upgrade' }).click();
+    await page.getByRole('dialog').getByText('partner:guest, to shares of lab, physics').waitFor();
+    await inspect(page, 'finish-upgrade');
+  });
+
   it('pages, sorts and searches 300 nodes, with the failed ones first', async () => {
     const page = await open();
     await showStatus(page, assessed(largeClusterView()));

@@ -36,7 +36,7 @@ daemonTest('a share holds at every node until it is revoked, and no later accoun
   ]);
   expect((await bob.request('PUT', `${BOX}/a/y`, {}, 'y')).status).toBe(201);
   const listings = await Promise.all(['', 'AUTH_demo', BOX].map((path) => bob.request('GET', path)));
-  expect(listings.map(({ text }) => text)).toEqual(['AUTH_demo\n', 'box\n', 'a/x\na/y\n']);
+  expect(listings.map(({ text }) => text)).toEqual(['AUTH_demo\n', 'box\n', 'a/\na/x\na/y\n']);
   await post('a', { 'x-object-sharing': '' });
   expect([await bob.status(`${BOX}/a/x`), await bob.status(BOX)]).toEqual([403, 403]);
 

@@ -77,7 +77,7 @@ describe('a share with an account', () => {
     await share('docs', 'write=partner');
     await share('docs/hr', 'write=partner,partner:guest');
     const list = async (query: string) => String((await request({ method: 'GET', path: query }, guest)).body);
-    expect([await list('lab/box'), await list('lab/box?shared')]).toEqual(['docs/hr/b\n', 'docs/hr\n']);
+    expect([await list('lab/box'), await list('lab/box?shared')]).toEqual(['docs/hr/\ndocs/hr/b\n', 'docs/hr\n']);
     async function* body() {
       await share('docs/hr', 'write=partner');
       yield Buffer.from('x');
@@ -197,16 +197,20 @@ describe('the next holder of a name', () => {
   });
 
   it.each(['is removed', 'loses its last member'])('gets no share of a group that %s', async (how) => {
-    const { group, share, header, reads, partner, remove, addUser } = await setUp();
+    const { group, share, header, reads, partner, remove, addUser, files, clock } = await setUp();
     await group('crew', 'partner:guest');
     await share('docs', 'read=lab:erin');
     await share('docs/hr', 'read=AUTH_lab:crew');
+    clock.advance(1000);
+    const sinceMs = clock.wallMs();
     if (how === 'is removed') {
       await group('crew', '');
       expect(await header('lab/box/docs/hr/b', 'x-object-sharing')).toBe('read=.none');
     } else await remove('partner', 'guest').then(() => addUser('partner:guest'));
     await group('crew', 'partner');
     expect(await reads(partner, 'docs/hr/b')).toBe(false);
+    const { container } = await files('look', { ...BOX, name: null });
+    expect(container?.revokedAtMs?.share).toBeGreaterThanOrEqual(sinceMs);
     await share('docs/hr', 'read=AUTH_lab:crew');
     await group('crew', 'partner,lab:erin');
     expect(await reads(partner, 'docs/hr/b')).toBe(true);

@@ -9,6 +9,7 @@ import { GROUP_HEADER, groupsOf } from '../../sharing/grants.ts';
 import { countedAudiences, ENDED } from '../../sharing/records.ts';
 import { changeAccount } from '../container-changes.ts';
 import type { ObjectService } from '../object-service.ts';
+import { noteRevocation } from '../revocations.ts';
 import { entryPages } from '../scans.ts';
 import { removeAudience } from './share-steps.ts';
 
@@ -37,7 +38,10 @@ async function removeEntries({ options: { table }, shares, clock }: ObjectServic
         const paths = (await shares.queries.pathsOf(place)).filter((path) => countedAudiences(path).has(audience));
         await shares.inBatches(place, paths, (step, path) => {
           // Another request may have created the group since, and shared with it.
-          if (accountOf(step.get(key))?.headers[header] === undefined) removeAudience(step, clock, path, audience);
+          if (accountOf(step.get(key))?.headers[header] !== undefined) return;
+          removeAudience(step, clock, path, audience);
+          // A restore must not return the entry to the next group.
+          noteRevocation(step, clock, place, 'share');
         });
       }
 }

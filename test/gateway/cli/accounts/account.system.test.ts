@@ -45,6 +45,19 @@ it('explains an invalid name without the terms of the API', async () => {
   expect(stderr).toMatch(/^error: invalid 'account': .*\nhint: see `archipelago account create --help`\n$/);
 });
 
+it('requires a new account without --user, also with --reuse', async () => {
+  const addUser = vi.spyOn(node.admin, 'addUser');
+  await run('account', 'create', 'demo', '--reuse');
+  expect(addUser.mock.calls[0]![0].body).toMatchObject({ reuse: true, newAccount: true });
+});
+
+it('escapes the invisible characters of a subject', async () => {
+  const user = await node.admin.request('getUser', { account: 'demo', user: 'anna' });
+  const sso = { issuer: 'https://id.example', subject: 'a\u202eb', displayName: null, linkedAt: user.keyChangedAt };
+  vi.spyOn(node.admin, 'getUser').mockResolvedValue({ ...user, sso });
+  expect((await run('account', 'info', 'demo:anna')).stdout).toContain('subject a\\u{202e}b of');
+});
+
 it('shows, sets and removes a quota', async () => {
   const set = vi.spyOn(node.admin, 'setQuota');
   expect((await run('account', 'quota', 'demo')).stdout).toMatch(/bytes +4K +16K +25%\ndemo +objects +3 +none +-\n/);
