@@ -2,7 +2,7 @@
 import { ArchipelagoError, type ListedReader } from '../base/portable.ts';
 import { Container } from './container.ts';
 import { ignoreCodes } from './failures.ts';
-import { checkGrantees, type Group, listGroups, withGrantees } from './groups.ts';
+import { checkGrantees, checkNewNames, type Group, listGroups, refuseMemberNames, withGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
 import { ACCOUNT_PREFIX, type Session } from './protocol.ts';
 import { fetchReaders } from './reader-lists.ts';
@@ -74,6 +74,7 @@ async function revoke(session: Session, path: Path, change: ShareChange): Promis
   const isComplete = !hasGrantees(change) && !change.isPublic;
   const [read, write] = [isComplete ? 'all' : checkGrantees(change.read), checkGrantees(change.write)] as const;
   const unmatched = await revokeAccess(session, path, { read, write, links: isComplete || change.isPublic });
+  await refuseMemberNames(session, path.account, unmatched);
   return unmatched.map((entry) => `no share at or below ${formatLocation(path)} gave '${entry}' that access`);
 }
 
@@ -88,6 +89,7 @@ function resolveGroups(groups: readonly Group[], account: string, change: ShareC
 }
 
 async function grant(session: Session, path: Path, change: ShareChange): Promise<void> {
+  await checkNewNames(session, path.account, [...change.read, ...change.write]);
   const update = (more: Record<string, string>) =>
     updateShare(session, async () => {
       if (!hasGrantees(change)) return { path, headers: more };
