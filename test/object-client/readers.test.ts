@@ -25,8 +25,7 @@ async function start(parts: Partial<WorldParts> = {}) {
     warnings,
     as,
     before: await movers.access(),
-    cp: (from: string, to: string, keepsHidden = false, user?: string) =>
-      as((session) => copyObjects(session, at(from), at(to), { ...common, keepsHidden }), user),
+    cp: (from: string, to: string, user?: string) => as((session) => copyObjects(session, at(from), at(to), common), user),
     rm: (path: string) => as((session) => removeObjects(session, at(path), common)),
     restore: (path: string, keepsAccess = true) =>
       as((session) => new Trash(session, at(path)).restore({ isRecursive: true, keepsAccess })),
@@ -34,17 +33,10 @@ async function start(parts: Partial<WorldParts> = {}) {
 }
 
 describe('a copy', () => {
-  it('takes the access of its destination, with a warning that names the flag', async () => {
-    const { cp, access, warnings } = await start();
-    await cp('box/notes/private', 'box/notes/twin');
-    expect(await access()).toContain('bob box/notes/private/pay');
-    expect(warnings).toEqual([expect.stringMatching(/^2 copies of hidden objects .*notes\/twin\/pay; --keep-hidden/)]);
-  });
-
-  it('stays hidden on request, with one share for a new folder, and hides nothing in an existing one', async () => {
+  it('stays hidden, with one share for a new folder, and hides nothing in an existing one', async () => {
     const { cp, access, shares, before, warnings } = await start();
-    await cp('box/notes', 'attic/open/copy', true);
-    await cp('box/notes/private', 'attic/open', true);
+    await cp('box/notes', 'attic/open/copy');
+    await cp('box/notes/private', 'attic/open');
     expect(await access()).toEqual([...before, 'bob box/notes/plan'].sort());
     expect(Object.keys(await shares()).filter((path) => path.startsWith('attic/open/'))).toEqual(
       ['copy/diary', 'copy/private/', 'old/pay', 'pay'].map((name) => `attic/open/${name}`),
@@ -57,9 +49,9 @@ describe('a copy', () => {
     await share('box/notes', 'write=other;read=third');
     const before = await paths();
     await share('box/notes/private/', 'read=other');
-    await expect(cp('box/notes/private/pay', 'box/notes/', true, 'other:bob')).rejects.toThrow('more readers');
+    await expect(cp('box/notes/private/pay', 'box/notes/', 'other:bob')).rejects.toThrow('more readers');
     await must('POST', 'attic', { 'x-container-read': '.r:*' });
-    await expect(cp('box/notes/diary', 'attic/', true)).rejects.toThrow('more readers');
+    await expect(cp('box/notes/diary', 'attic/')).rejects.toThrow('more readers');
     expect(await paths()).toEqual(before);
   });
 });

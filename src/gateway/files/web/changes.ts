@@ -46,7 +46,7 @@ export function transferItem(session: Session, folder: Place, step: Step, option
   const { entry, name, replaces, exposes = false, acceptsReaders } = step;
   const { isFolder } = entry;
   const to = { account: folder.account, container: folder.bucket, name: folder.name + name, isFolder };
-  const access = { keepsHidden: true, acceptsReaders, exposes };
+  const access = { acceptsReaders, exposes };
   const conflicts = { keepsExisting: true, replaces };
   return copyObjects(session, locationOf(entry), to, { ...options, ...access, ...conflicts, isRecursive: isFolder });
 }
