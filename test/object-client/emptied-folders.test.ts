@@ -41,7 +41,7 @@ it('a rename within the folder and an older version keep the link, but markers a
   await must('PUT', 'box/a/z', { 'content-type': 'application/directory' }, '');
   expect(await shares()).toEqual({ 'box/a/': 'link' });
   await must('DELETE', 'box/a/y');
-  await must('POST', 'box?trash=restore');
+  await must('POST', 'box?trash=restore&keep-access=false');
   await must('HEAD', 'box/a/y');
   expect([await shares(), await access()]).toEqual([{}, []]);
 });

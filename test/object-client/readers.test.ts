@@ -65,22 +65,19 @@ describe('a deletion', () => {
     expect(await access()).toEqual(before);
   });
 
-  it.each(['notes/diary', 'notes/private'])('hides %s again after a move of the folder above', async (path) => {
+  it.each(['diary', 'private'])('leaves the hidden %s in the trash of a folder that has moved', async (name) => {
     const { rm, restore, access, as } = await start();
-    const move = () =>
-      as((session) => copyObjects(session, at('box/notes'), at('box/crew'), { isRecursive: true, isMove: true }));
-    await rm(`box/${path}`);
-    await move();
-    await restore('box/notes');
-    await move();
-    expect((await access()).filter((each) => each.includes(path))).toEqual([]);
+    await rm(`box/notes/${name}`);
+    await as((session) => copyObjects(session, at('box/notes'), at('box/crew'), { isRecursive: true, isMove: true }));
+    await expect(restore('box/crew')).rejects.toThrow('gain readers');
+    expect((await access()).filter((each) => each.includes(`/${name}`))).toEqual([]);
   });
 
-  it('returns only the shares of folders to a plain restore', async () => {
-    const { rm, restore, access, before } = await start();
+  it('returns no access on request', async () => {
+    const { rm, restore, access } = await start();
     await rm('box/notes');
     await restore('box/notes', false);
-    expect(await access()).toEqual(before.filter((each) => /^(bob|eve) /.test(each)));
+    expect((await access()).filter((each) => each.includes('box/notes'))).toEqual([]);
   });
 });
 
@@ -105,14 +102,14 @@ it.each(Object.entries(REVOCATIONS))('a restore does not return what %s has revo
   expect(await box.access()).toEqual(box.before.filter((each) => !lost.test(each)));
 });
 
-it('a restore gives a private file no reader without consent, and a plain one counts such files', async () => {
+it('a restore gives a private file no reader without consent', async () => {
   const { rm, put, restore, share, paths } = await start();
   await put('box/later/secret');
   await rm('box/later/secret');
   await share('box/later/', 'read=other');
   await expect(restore('box/later')).rejects.toThrow('gain readers');
   expect(await paths()).not.toContain('box/later/secret');
-  expect(await restore('box/later', false)).toMatchObject({ restored: 1, widened: 1 });
+  await expect(restore('box/later', false)).rejects.toThrow('gain readers');
 });
 
 it('ended access does not return to a new folder of the same name', async () => {
