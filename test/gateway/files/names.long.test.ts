@@ -30,7 +30,7 @@ requireTools(['chromium'])('the files page', () => {
     await inspect(page, 'names-member');
     await press(page, 'Cancel', 'Revoke default', 'Revoke');
     await see(page, /first create another one/i);
-    expect(await page.locator('body').innerText()).not.toContain('archipelago key');
+    expect(await page.locator('body').textContent()).not.toContain('archipelago key');
     await inspect(page, 'names-last-key');
   });
 });

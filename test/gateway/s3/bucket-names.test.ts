@@ -1,6 +1,6 @@
 /** Two accounts have a container of one name. No request silently reaches the wrong one. */
 import * as sdk from '@aws-sdk/client-s3';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { send } from '../swift/client.ts';
 import { failure, s3World } from './world.ts';
 
@@ -59,8 +59,13 @@ describe('a bucket whose name another account has claimed', () => {
 });
 
 it('lets only one of two accounts open a free name at once', async () => {
-  const { anna, bob, viaSwift } = await s3World();
+  const { anna, bob, viaSwift, objects } = await s3World();
   await viaSwift({ method: 'PUT', path: 'other/bucket' }, 'bob');
+  const change = objects.changeContainer.bind(objects);
+  const changes = vi.spyOn(objects, 'changeContainer').mockImplementation(async (...call) => {
+    await vi.waitUntil(() => changes.mock.calls.length >= 2, 10_000);
+    return change(...call);
+  });
   const open = (client: sdk.S3Client) =>
     failure(client.send(new sdk.PutBucketAclCommand({ Bucket, ACL: 'public-read' })));
   expect((await Promise.all([anna, bob].map(open))).sort()).toEqual([TAKEN, 'no failure']);

@@ -60,6 +60,9 @@ describe('a share with an account', () => {
       String((await request({ method: 'GET', path: 'lab' }, user)).body).includes('box'),
       String((await request({ method: 'GET', path: 'lab/box' }, user)).body).includes('docs'),
     ];
+    // After its second lookup, the gateway keeps an identity until the registry reports a change.
+    await reads(guest);
+    clock.advance(1000);
     expect(await seen(guest)).not.toContain(false);
     const excludedMembers = [{ account: 'partner', user: 'guest', sharedBy: ['lab'] }];
     expect(await admin.request('upgradePlan', {})).toMatchObject({ excludedMembers });
