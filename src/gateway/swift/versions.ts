@@ -35,6 +35,8 @@ export async function handleVersions(request: SwiftRequest, context: core.Object
   }
   if (method === 'PUT') return restore(request, context, version, next);
   if (method !== 'DELETE') throw invalid('A version can only be read, copied, restored or deleted.');
+  if (isSwiftCommand(request) && context.found.container && core.servesTrash(context.found.container))
+    return text(409, 'Use `archipelago objects empty-trash` or `rm --version-id`: this bucket has a trash.');
   if (query.get('multipart-manifest') === 'delete') {
     core.enforceVersionAccess(context);
     const opened = await core.openVersion(context, version);
@@ -45,6 +47,10 @@ export async function handleVersions(request: SwiftRequest, context: core.Object
   const { version: deleted, current = 'null' } = await core.withOwnSegments(context, { deletion, version }, remove);
   return empty(204, { 'x-object-version-id': deleted, 'x-object-current-version-id': current });
 }
+
+/** `swift delete --all` deletes every version by its id, with the same requests as an explicit `--version-id`. */
+const isSwiftCommand = ({ headers }: SwiftRequest) =>
+  firstHeader(headers, 'user-agent')?.startsWith('python-swiftclient');
 
 async function handleCurrent(request: SwiftRequest, context: core.ObjectContext, next: ObjectHandler) {
   const handle = () => next(request, context);

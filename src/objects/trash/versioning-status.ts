@@ -5,7 +5,7 @@
 import { mergeHeaders } from '../core/headers.ts';
 import type { ContainerRecord } from '../core/records.ts';
 
-/** `true` or `false`. Absent until a trash or another bucket has had a part in the container's versioning. */
+/** `true` or `false`. Absent until the container has had a trash. */
 const REQUESTED_HEADER = 'x-container-versioning-requested';
 
 /** Whether the old versions are there for a trash, which may have an unlimited retention by now. */

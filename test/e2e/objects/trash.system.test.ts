@@ -19,6 +19,7 @@ requireTools(['swift'])('the trash of a bucket', () => {
       before=$(date -u +%FT%T.%3NZ)
       echo mistake | swift upload box - --object-name image
       swift delete box large
+      swift delete --all || true
       archipelago gc run --now`);
     expect(await type('archipelago objects restore object:/lab/box -r --at $before')).toBe('Restored 2 objects.\n');
     await type(`

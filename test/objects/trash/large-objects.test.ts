@@ -82,6 +82,21 @@ describe('the bucket of the segments', () => {
   });
 });
 
+it('refuses the requests of `swift delete --all` in a bucket with a trash and its segments, and nowhere else', async () => {
+  const statusesIn = async (session: Session) => {
+    await upload(session, 'static', 'a', 'x');
+    const statuses: number[] = [];
+    for (const path of ['/box/a', '/box_segments/a/1/0']) {
+      const id = (await session.owner('HEAD', path)).headers['x-object-version-id'];
+      const headers = { 'user-agent': 'python-swiftclient-4.1.0' };
+      statuses.push((await session.owner('DELETE', `${path}?version-id=${id}`, headers)).status);
+    }
+    return statuses;
+  };
+  expect(await statusesIn(await newTrash())).toEqual([409, 409]);
+  expect(await statusesIn(await newSession({ 'x-versions-enabled': 'true' }))).toEqual([204, 204]);
+});
+
 describe.each(KINDS)('a %s large object', (kind) => {
   it.each(['before', 'after'])('is read and restored with segments that were deleted %s it', async (order) => {
     const session = await newTrash();

@@ -14,7 +14,7 @@ import { manifestBucketOf, segmentBucketOf } from '../../core/manifests.ts';
 import type { ContainerRecord } from '../../core/records.ts';
 import type { ContainerName } from '../../sharing/records.ts';
 import { decodeRetention, encodeRetention } from '../../trash/retention.ts';
-import { withImpliedVersioning, withRequestedVersioning } from '../../trash/versioning-status.ts';
+import { servesTrash, withImpliedVersioning, withRequestedVersioning } from '../../trash/versioning-status.ts';
 import { readConfiguration } from '../buckets/bucket-steps.ts';
 import type { Step } from '../step.ts';
 
@@ -78,7 +78,9 @@ export function followManifests(step: Step, place: ContainerName): void {
   if (manifests === null || record === null) return;
   const wantedMs = keptMs(step, manifests);
   if (keptMs(step, place) >= wantedMs) return;
-  keepFor(step, place, record.versions ? Math.max(wantedMs, retentionOf(step, place)) : wantedMs);
+  if (servesTrash(recordOf(step, manifests)!) || servesTrash(record))
+    keepFor(step, place, record.versions ? Math.max(wantedMs, retentionOf(step, place)) : wantedMs);
+  else step.put(containerEntry(keyOf(place), { ...record, versioning: 'enabled' }));
 }
 
 /** Whether the bucket has a bucket of segments with its own setting. A longer one is the user's own choice. */
