@@ -1,7 +1,9 @@
 /** What `objects cp` and `mv` do by default: to hidden content, to the files of the destination, and to expiry times. */
+import { setTimeout } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import { parseLocation } from '../../src/object-client/location.ts';
 import { copyObjects } from '../../src/object-client/objects/change.ts';
+import { Trash } from '../../src/object-client/objects/trash.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import type { WorldParts } from '../gateway/swift/world.ts';
 import { type Layout, NOTES, startMovers } from './movers.ts';
@@ -113,6 +115,49 @@ describe('a move into a folder', () => {
     await must('POST', 'box', { 'x-versions-enabled': 'true' });
     await mv('box/2026', 'box/archive/');
     expect(await read('box/archive/report')).toBe('box/2026/report');
+  });
+});
+
+describe('a restore', () => {
+  async function startTrash() {
+    const files = ['box/r/plan', 'box/r/pay', 'box/r/hr/list', 'box/r/hr/pay'];
+    const world = await start({ files, shares: { 'box/r': 'read=other', 'box/r/hr/pay': 'read=other,third' } });
+    await world.must('POST', 'box?trash=set&retention=3600');
+    await setTimeout(2);
+    const moment = new Date().toISOString();
+    await setTimeout(2);
+    const restore = (options: Parameters<Trash['restore']>[0] = {}) =>
+      withSession(world.sessionOf(), (session) =>
+        new Trash(session, at('box/r')).restore({ isRecursive: true, ...options }),
+      );
+    return { ...world, moment, restore };
+  }
+
+  it('does not return a reader from whom the folder of a deleted file was hidden', async () => {
+    const { must, share, restore, access, paths } = await startTrash();
+    await must('DELETE', 'box/r/hr/pay');
+    await share('box/r/hr/', 'read=.none');
+    await restore();
+    expect(await paths()).toContain('box/r/hr/pay');
+    expect(await access()).not.toContain('bob box/r/hr/pay');
+  });
+
+  it.each(['box/r/wages', 'box/own/wages', 'attic/wages'])('to a time before the hidden %s asks', async (path) => {
+    const { mv, share, restore, access, moment } = await startTrash();
+    await mv('box/r/pay', path);
+    await share(path, 'read=.none');
+    await expect(restore({ at: moment })).rejects.toThrow('gain readers');
+    await restore({ at: moment, mayExpose: true });
+    expect(await access()).toContain('bob box/r/pay');
+  });
+
+  it('asks for the old name of a hidden file that was deleted for good', async () => {
+    const { mv, share, must, request, restore } = await startTrash();
+    await mv('box/r/pay', 'box/r/wages');
+    await share('box/r/wages', 'read=.none');
+    const version = (await request('HEAD', 'box/r/wages')).headers['x-object-version-id'];
+    await must('DELETE', `box/r/wages?version-id=${version}`);
+    await expect(restore()).rejects.toThrow('gain readers');
   });
 });
 

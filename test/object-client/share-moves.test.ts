@@ -263,7 +263,7 @@ it('concurrent moves of one folder expose nothing', async () => {
 });
 
 it.each([{ shares: { 'box/pics': 'read=other' } }, { shares: {}, links: { 'box/pics/': 'L.folder' } }])(
-  'a hidden file in the trash does not return to the readers of a folder that has taken its path (%#)',
+  'a hidden file in the trash follows its folder, and not the folder that has taken its path (%#)',
   async ({ shares, ...links }) => {
     const { mv, must, request, access } = await startMovers({
       files: ['box/notes/private/pay', 'box/notes/private/kept', 'box/pics/a'],

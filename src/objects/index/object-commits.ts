@@ -17,13 +17,14 @@ import { objectOf, snapshotTag } from '../object-codec.ts';
 import { keyOfTag } from '../pending/records.ts';
 import type { Source } from '../sharing/arrivals.ts';
 import type { CopyOrigin } from '../sharing/moves.ts';
+import { withUnknownReaders } from '../sharing/readers.ts';
 import { claimBucket } from './buckets/bucket-steps.ts';
 import { unexpired } from './expiry.ts';
 import { newPieceKeys } from './hash-index.ts';
 import { linkMove } from './move-links.ts';
 import { endUpload, uploadKeys } from './multipart/upload-steps.ts';
 import type { ObjectService } from './object-service.ts';
-import { readVersion, versionKeys } from './old-versions.ts';
+import { OldVersions, readVersion, versionKeys } from './old-versions.ts';
 import { completePending } from './pending/pending-steps.ts';
 import { type ObjectState, objectKeys, readObject, replaceObject } from './replace-object.ts';
 import { committed, refusal } from './results.ts';
@@ -163,8 +164,10 @@ export class ObjectCommits {
     // What leaves its bucket stays charged there, so that bucket's trash must list it.
     const isRename = from.account === to.account && from.container === to.container;
     const marker = replaceObject(this.service, step, state, null, isRename ? 'move' : undefined);
-    if (marker === null || !isRename) return;
-    linkMove(step, from, numberOf(state.before!), numberOf(marker), { name: to.name, version: numberOf(target) });
+    if (marker === null) return;
+    const moved = { name: to.name, version: numberOf(target) };
+    if (isRename) linkMove(step, from, numberOf(state.before!), numberOf(marker), moved);
+    else if (from.account === to.account) new OldVersions(step, from).update(withUnknownReaders(marker));
   }
 
   /**

@@ -6,7 +6,7 @@
  * destination. A hidden file never takes the latter. See ADR 66.
  */
 import { hash } from 'node:crypto';
-import { accessOf, admitsUsers, EVERY_USER, type Grant, isReservation } from './grants.ts';
+import { accessOf, admitsUsers, EVERY_USER, type Grant, isReservation, NO_GRANT } from './grants.ts';
 import { isFolderLink, parseLink } from './links.ts';
 import { linkedFoldersOf, nearestShare, pathsAbove, type SharedPath } from './paths.ts';
 
@@ -62,6 +62,11 @@ export function commonReaders(one: string, other: string): string {
   return digestsOf(one)
     .filter((digest) => digestsOf(other).includes(digest))
     .join();
+}
+
+/** Returns the marker of a file whose later readers are unknown. It may have been hidden from all that it had. */
+export function withUnknownReaders<Marker extends { readonly readers?: string }>(marker: Marker): Marker {
+  return marker.readers ? { ...marker, readers: digestOf(NO_GRANT.audience) } : marker;
 }
 
 export const describesHidden = (readers: string): boolean => readers !== '' && !readers.startsWith(NOT_HIDDEN);

@@ -78,7 +78,7 @@ export function sourcesOfTrace(step: Step, clock: Clock, trace: FileTrace, to: O
   const { key, marker } = trace;
   const isShared = hasShares(step, key);
   if (isShared && isOutdated(step, trace)) return null;
-  const isHiddenRecord = trace.isIncomplete ? isShared : describesHidden(marker?.readers ?? '');
+  const isHiddenRecord = trace.isIncomplete || describesHidden(marker?.readers ?? '');
   const isSameName = key.account === to.account && key.container === to.container && key.name === to.name;
   return [
     ...(isHiddenRecord ? [recordedSource(step, clock, key, marker ?? {})] : []),

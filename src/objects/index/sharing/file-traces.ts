@@ -19,7 +19,7 @@ export interface FileTrace {
   readonly marker: DeletionFields | null;
   /** Without a marker: the first upload id of the current object. */
   readonly file?: string | undefined;
-  /** The file has more later versions than a trace reads, so its readers are unknown. */
+  /** The file may have been hidden since: its move has no target, or it has more later versions than a trace reads. */
   readonly isIncomplete?: true;
 }
 
@@ -37,6 +37,8 @@ export async function traceFile(table: Table, start: ObjectKey, version: number)
     const page = await table.scan({ ...range, limit: pages === 0 ? 2 : PAGE_ENTRIES, reverse: true });
     const versions = page.entries.flatMap((entry) => oldVersionOf(entry) ?? []);
     const end = versions.find(({ isMarker, movedTo }) => isMarker || movedTo);
+    // Version 0.7.0 has recorded no target for a move to another bucket.
+    if (end?.isMoved && end.readers) return { key, marker: null, isIncomplete: true };
     if (end?.isMarker) return { key, marker: end };
     if (end === undefined && (page.next === null || versions.length < page.entries.length))
       return { key, marker: null, file };
