@@ -25,7 +25,8 @@ async function start(parts: Partial<WorldParts> = {}) {
     warnings,
     as,
     before: await movers.access(),
-    cp: (from: string, to: string, user?: string) => as((session) => copyObjects(session, at(from), at(to), common), user),
+    cp: (from: string, to: string, user?: string) =>
+      as((session) => copyObjects(session, at(from), at(to), common), user),
     rm: (path: string) => as((session) => removeObjects(session, at(path), common)),
     restore: (path: string, keepsAccess = true) =>
       as((session) => new Trash(session, at(path)).restore({ isRecursive: true, keepsAccess })),

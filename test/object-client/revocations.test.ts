@@ -10,6 +10,7 @@ import type { Session } from '../../src/object-client/protocol.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { changeShare, type ShareChange } from '../../src/object-client/shares.ts';
 import { type RequestHeaders, send } from '../gateway/swift/client.ts';
+import { NOTES, startMovers } from './movers.ts';
 import { startGateway } from './support.ts';
 
 const FILES = ['docs/plan', 'docs/hr/pay', 'docs/hr/list', 'docs2/x'];
@@ -180,6 +181,13 @@ describe('access by other causes', () => {
     await expect(revoke('docs')).rejects.toMatchObject(remains(/anyone .*policy/));
     await revoke('docs/plan');
   });
+});
+
+it('fails a revocation at the new path of a share that has yet to arrive', async () => {
+  const { interrupt, request } = await startMovers(NOTES);
+  await interrupt('box/notes', 'box/crew', 3);
+  const { headers } = await request('POST', 'box?shares=revoke', JSON.stringify({ path: 'crew', read: ['other'] }));
+  expect(headers['x-error-code']).toBe('move-unfinished');
 });
 
 describe('the index step', () => {

@@ -2,10 +2,10 @@
 import { includesParty, type ListedReader, type Party, type ReaderRight } from '../../base/index.ts';
 import { objectKey, prefixEnd } from '../core/keys.ts';
 import { PATHS_AT_ONCE } from '../sharing/calls.ts';
-import { EVERY_USER } from '../sharing/grants.ts';
+import { EVERY_USER, isReservation } from '../sharing/grants.ts';
 import { folderPrefix, isFile, type SharedPath } from '../sharing/paths.ts';
 import { readersOfFolder, readersOfObject } from '../sharing/reader-list.ts';
-import { accessOfAudience, expandGroup, type Revocation } from '../sharing/revocation.ts';
+import { accessOfAudience, expandGroup, isWithin, type Revocation } from '../sharing/revocation.ts';
 import { inspectOther } from './context.ts';
 import { allowsEffect } from './effects.ts';
 import { CHECKS_A_TURN } from './moves.ts';
@@ -76,6 +76,10 @@ async function* listReaders(context: ObjectContext, publicNames: readonly string
   const { core, resource, found, wallMs } = context;
   const { account, container, name } = resource;
   const paths = await readPathsAround(context);
+  // The share of a moving folder is still at its old path, and would arrive after this revocation.
+  const awaitsShare = ({ name: path, grants }: SharedPath) =>
+    grants.some(isReservation) && (isWithin(path, name) || isWithin(name, path));
+  if ([...paths.values()].some(awaitsShare)) throw new ObjectError('move-unfinished');
   const bucket = {
     ...{ account, container, wallMs, policy: found.policy },
     accountHeaders: found.account?.headers ?? {},

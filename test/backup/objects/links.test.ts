@@ -1,5 +1,6 @@
 /** What a restore does to folder links, expiry times, and the links of an account that was reset. */
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { Step } from '../../../src/objects/index/step.ts';
 import { parseGrants, type SharingChange } from '../../../src/objects/index.ts';
 import { keyOf, type Site, twoSites } from './site.ts';
 
@@ -85,4 +86,18 @@ it('does not give the link of a deleted folder to a new folder of that name', as
   await site.put('anna/box/dir/new');
   await site.restore(backup);
   expect(await site.call('findLink', { token: 'hush3' })).toBeNull();
+});
+
+it('does not give the share of a deleted folder to a new folder of that name', async () => {
+  const level = vi.spyOn(Step.prototype, 'supports').mockReturnValue(true);
+  onTestFinished(() => level.mockRestore());
+  const { site } = await twoSites({}, false);
+  await site.put('anna/box/dir/file');
+  await change(site, 'dir/', { grants: parseGrants('read=anna:carl') });
+  const backup = await site.backUp();
+  await site.delete('anna/box/dir/file');
+  await site.put('anna/box/dir/new');
+  await site.restore(backup);
+  expect((await site.look('anna/box/dir/new')).container?.hasShares).toBeUndefined();
+  expect((await site.check()).problems).toEqual([]);
 });
