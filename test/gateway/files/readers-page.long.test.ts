@@ -57,8 +57,8 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     await inspect(page, 'readers-search');
   });
 
-  it('ends the grants of a deleted folder, returns them with Undo, and asks about those of another client', async () => {
-    const { site, open, bobsFiles } = await startTeam();
+  it('ends the grants of a deleted folder, returns them with Undo, and asks about a share without objects', async () => {
+    const { site, share, open, bobsFiles } = await startTeam();
     const page = await open('');
     await choose(page, 'team', 'Delete');
     await see(page, 'shares and links have ended');
@@ -67,6 +67,7 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     await see(page, 'work again');
     expect(await bobsFiles()).toEqual(['team/plan']);
     await site.request('DELETE', 'box/team?delimiter=/');
+    await share('team', 'read=other');
     await page.goto(`${site.origin}/${BOX}/missing`);
     await see(page, 'This folder does not exist');
     expect(await page.getByRole('button', { name: 'Upload files' }).count()).toBe(0);
