@@ -5,6 +5,7 @@ import { containerQuota, exceedsQuota, usageOf } from '../core/quotas.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord, Quota } from '../core/records.ts';
 import { numberOf } from '../core/versions.ts';
 import { objectEntry, objectOf } from '../object-codec.ts';
+import { withUnknownReaders } from '../sharing/readers.ts';
 import { OldVersions } from './old-versions.ts';
 import type { Step } from './step.ts';
 
@@ -70,7 +71,7 @@ export function unlinkVersion(step: Step, key: ObjectKey, record: ObjectRecord):
     sources.update(withoutTarget(source));
     // The source has the last copy of the content, and is charged for it, so the trash must list it.
     const move = sources.get(marker);
-    if (move !== null) sources.update(asDeletion(move));
+    if (move !== null) sources.update(withUnknownReaders(asDeletion(move)));
   }
 }
 
