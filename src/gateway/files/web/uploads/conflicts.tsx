@@ -4,6 +4,8 @@ import { Container, type RemoteObject } from '../../../../object-client/containe
 import { formatBytes, plural } from '../../../web/format.ts';
 import { Button, type Column, closeDialog, Dialog, Name, Notice, showDialog, Table, Time } from '../../../web/ui.ts';
 import { client } from '../api.ts';
+import { useAccess } from '../browse/access.ts';
+import { parentOf } from '../places.ts';
 import { useResource } from '../resource.ts';
 import type { Decision, Upload, UploadQueue } from './queue.ts';
 
@@ -66,6 +68,10 @@ async function keepsVersions(conflicts: readonly Conflict[], signal: AbortSignal
 function ConflictDialog({ queue, conflicts }: { queue: UploadQueue; conflicts: readonly Conflict[] }) {
   const selection = useSignal<ReadonlySet<string>>(new Set(conflicts.map(keyOf)));
   const isReversible = useResource((signal) => keepsVersions(conflicts, signal), []).data;
+  const folder = parentOf(conflicts[0]!.upload.target);
+  const access = useAccess(folder);
+  // The editor of one file cannot create another name beside it.
+  const mayKeepBoth = conflicts.length > 1 || access.canWrite(folder);
   const selected = conflicts.filter((conflict) => selection.value.has(keyOf(conflict)));
   const button = (text: string, decision: Decision) => {
     const affected = selected.filter(({ seen }) => seen !== null || decision !== 'replace');
@@ -82,7 +88,7 @@ function ConflictDialog({ queue, conflicts }: { queue: UploadQueue; conflicts: r
   return (
     <Dialog
       title={`Replace ${plural(conflicts.length, 'existing file')}?`}
-      actions={[button('Skip', 'skip'), button('Keep both', 'keep-both'), button('Replace', 'replace')]}
+      actions={[button('Skip', 'skip'), mayKeepBoth && button('Keep both', 'keep-both'), button('Replace', 'replace')]}
     >
       {conflicts.some(({ upload }) => upload.approved !== null) && (
         <Notice tone="warning">A file has changed since you agreed to replace it. That change is still there.</Notice>
@@ -98,8 +104,8 @@ function ConflictDialog({ queue, conflicts }: { queue: UploadQueue; conflicts: r
         />
       </div>
       <p class="muted">
-        {isReversible ? 'A replaced file stays as an old version.' : 'A replaced file may be lost for good.'} “Keep
-        both” adds a number to the name of yours.
+        {isReversible ? 'A replaced file stays as an old version.' : 'A replaced file may be lost for good.'}
+        {mayKeepBoth && ' “Keep both” adds a number to the name of yours.'}
       </p>
     </Dialog>
   );
