@@ -1,4 +1,4 @@
-/** What `objects cp` and `mv` do by default: to hidden content, to the files of the destination, and to expiry times. */
+/** What `objects cp` and `mv` do by default: to hidden content, to the destination's files, and to expiry times. */
 import { setTimeout } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import { parseLocation } from '../../src/object-client/location.ts';

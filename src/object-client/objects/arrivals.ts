@@ -1,6 +1,6 @@
 /**
  * The requests that precede a copy or a move. The object index keeps hidden content hidden by itself, object by object.
- * The client adds what needs the whole transfer: it asks before the first object, and hides a new folder with one share.
+ * The client adds what needs the whole transfer: it asks before the first object, and gives a new folder one share.
  * A gateway of version 0.7.0 hides only on request, so each file that the gateway reports is sent with that request.
  */
 import type { Container, Headers } from '../container.ts';

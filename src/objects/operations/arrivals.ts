@@ -53,7 +53,7 @@ async function refuseExposure(source: ObjectContext, target: ObjectContext, { at
 }
 
 /** Looks up only the shared paths at and above the name. */
-export async function locate(context: Pick<ObjectContext, 'core' | 'resource' | 'found' | 'wallMs'>) {
+async function locate(context: ObjectContext): Promise<NameAccess> {
   const { core, resource, found } = context;
   const paths = new Map<string, SharedPath>();
   const lookUp = async (name: string) => {

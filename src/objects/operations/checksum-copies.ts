@@ -15,9 +15,7 @@ export interface Checksummer {
   digest(): Checksum;
 }
 
-/**
- * Copies the whole source. Returns null, without changing anything, if the source has changed and the copy must start again.
- */
+/** Copies the whole source. Returns null, without changing anything, if it has changed and the copy must restart. */
 export async function copyWithChecksum(
   target: ObjectContext,
   source: StoredObject,

@@ -1,8 +1,8 @@
 /**
  * Decides whether a share hides a file, and records its share entries and links in the form that delete markers store.
  *
- * A file is hidden if the share that decides for its name excludes an entry or a link of a folder above it, or admits no
- * user of another account. An entry or link is new unless the file has it already, or the user has seen it at the
+ * A file is hidden if the share that decides for its name excludes an entry or a link of a folder above it, or admits
+ * no user of another account. An entry or link is new unless the file has it already, or the user has seen it at the
  * destination. A hidden file never takes the latter. See ADR 66.
  */
 import { hash } from 'node:crypto';
