@@ -123,6 +123,7 @@ const SWIFT_CALLS: Call[] = [
   ...plain(
     ...['', 'versions', 'shared&format=json', 'public', 'path=d'].map((query) => `GET ${SWIFT}/bucket?${query}`),
   ),
+  ...plain(`GET ${SWIFT}?readers`, `GET ${SWIFT}/bucket?readers=d/key`, `GET ${SWIFT}/bucket?readers=d/&below`),
   ...plain(`HEAD ${SWIFT}/bucket`, `DELETE ${SWIFT}/bucket?delimiter=/`, `DELETE ${SWIFT}/empty?until=1767225600`),
   ...Object.entries({
     'x-container-read': '.r:*',
