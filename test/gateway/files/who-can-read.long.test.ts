@@ -79,6 +79,9 @@ requireTools(['chromium'])('the readers on the files page', () => {
     await submit(page, 'Add people or groups', 'carl');
     await see(page, 'Can still edit through crew');
     await inspect(page, 'readers-dialog');
+    await press(page, 'Remove demo:carl');
+    await see(page.getByRole('alert'), /demo:carl can still .* crew/);
+    await inspect(page, 'readers-remaining');
   });
 
   it('are not called absent if the node cannot list them', async () => {

@@ -51,7 +51,7 @@ const DISCLOSURES = Object.entries({
   // It stores nothing, so its only effect is the response without an error.
   PutEncryptionConfiguration: /^(PUT|DELETE) \S+\?encryption\n(?!.*<Error>)/s,
   GetLifecycleConfiguration: /<LifecycleConfiguration|"lifecycleRules"/,
-  owner: /account-key|group-member/,
+  owner: /account-key|group-member|"denied":/,
   'list-buckets': /<Name>empty<|"empty"|^empty$|container-count":[2-9]/m,
   'read-snapshot': /of monday|snapshot-1/,
   'own-keys': /^GET \/v1\/(keys.*"default"|whoami.*secretKey)/s,

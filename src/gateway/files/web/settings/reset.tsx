@@ -127,7 +127,7 @@ function ReportDialog({ report, repeat }: { report: ResetReport; repeat(): Promi
       {review.length > 0 && (
         <>
           <div class="row spread">
-            <strong>These stay in force. Check that you set them up, and end the access that you did not give.</strong>
+            <strong>These stay in force. End the access that you did not give.</strong>
             <CopyButton label="the list" text={text} />
           </div>
           <Table

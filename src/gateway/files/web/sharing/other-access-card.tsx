@@ -25,11 +25,12 @@ const COLUMNS: Column<ReturnType<typeof rowsOf>[number]>[] = [
       />
     ),
   },
-  { header: 'Who', cell: ({ reader }) => <Name text={describeReader(reader, labelText)} /> },
   {
-    header: 'Can',
+    header: 'Access',
     kind: 'text',
-    cell: ({ reader }) => <Name wrap text={describeAccess(reader) + describeLimits(reader)} />,
+    cell: ({ reader }) => (
+      <Name wrap text={`${describeReader(reader, labelText)} can ${describeAccess(reader)}${describeLimits(reader)}`} />
+    ),
   },
   { header: 'Through', cell: ({ reader }) => describeCause(reader) },
 ];
