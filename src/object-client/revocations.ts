@@ -20,7 +20,8 @@ export async function revokeAccess(session: Session, path: Path, revocation: Rev
     headers: { 'content-type': 'application/json' },
     body: utf8(JSON.stringify({ path: path.name, ...revocation })),
   });
-  if (response.status === 400 && headerOf(response, 'x-error-code') === null)
+  // Version 0.7.0 rejects the parameter.
+  if (response.status === 400 && headerOf(response, 'x-error-code') === 'invalid-argument')
     return revokeOnOlderNode(session, path, revocation);
   refuseRemainingAccess(path, response);
   const unmatched = (jsonOf(path, expectStatus(path, response, 200)) as { unmatched?: unknown } | null)?.unmatched;

@@ -15,6 +15,7 @@ import { startGateway } from './support.ts';
 
 const FILES = ['docs/plan', 'docs/hr/pay', 'docs/hr/list', 'docs2/x'];
 const OPENING = { 'x-allow-exposure': 'true' };
+const UNKNOWN_REQUEST = { status: 400, headers: { 'x-error-code': 'invalid-argument' }, body: '' };
 const at = (name: string) => parseLocation(`object:/demo/box/${name}`);
 const entryOf = (name: string) => ({ account: 'demo', bucket: 'box', name, isFolder: name.endsWith('/') }) as Entry;
 const remains = (text: RegExp) => ({ gatewayCode: 'access-remains', message: expect.stringMatching(text) });
@@ -39,7 +40,7 @@ async function start(shares: Record<string, string>, cluster: Cluster = 'level 8
     );
     gateway.intercept(async ({ url, headers }, handle) => {
       sent = headers['x-object-sharing'] as string | undefined;
-      return url.endsWith('shares=revoke') ? { status: 400, headers: {}, body: '' } : handle();
+      return url.endsWith('shares=revoke') ? UNKNOWN_REQUEST : handle();
     });
   }
   const as = <Result>(act: (session: Session) => Promise<Result>, user?: string) =>

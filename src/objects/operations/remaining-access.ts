@@ -1,7 +1,8 @@
 /** Finds who still reaches a path after a revocation or a hiding. */
 import { includesParty, type ListedReader, type Party, type ReaderRight } from '../../base/index.ts';
-import { objectKey, prefixEnd } from '../core/keys.ts';
+import { type ObjectKey, objectKey, prefixEnd } from '../core/keys.ts';
 import { PATHS_AT_ONCE } from '../sharing/calls.ts';
+import { reservationFor } from '../sharing/exposure.ts';
 import { EVERY_USER, isReservation } from '../sharing/grants.ts';
 import { folderPrefix, isFile, type SharedPath } from '../sharing/paths.ts';
 import { readersOfFolder, readersOfObject } from '../sharing/reader-list.ts';
@@ -76,10 +77,7 @@ async function* listReaders(context: ObjectContext, publicNames: readonly string
   const { core, resource, found, wallMs } = context;
   const { account, container, name } = resource;
   const paths = await readPathsAround(context);
-  // The share of a moving folder is still at its old path, and would arrive after this revocation.
-  const awaitsShare = ({ name: path, grants }: SharedPath) =>
-    grants.some(isReservation) && (isWithin(path, name) || isWithin(name, path));
-  if ([...paths.values()].some(awaitsShare)) throw new ObjectError('move-unfinished');
+  if (awaitsShare(resource, [...paths.values()])) throw new ObjectError('move-unfinished');
   const bucket = {
     ...{ account, container, wallMs, policy: found.policy },
     accountHeaders: found.account?.headers ?? {},
@@ -103,6 +101,16 @@ async function* listReaders(context: ObjectContext, publicNames: readonly string
     yield* readers.filter((reader) => reader.path === path);
     if (index % CHECKS_A_TURN === 0) await takeTurn(context);
   }
+}
+
+/** The share of a folder that is moving here from elsewhere is at its old path, and would undo the revocation. */
+function awaitsShare({ container, name }: ObjectKey, paths: readonly SharedPath[]): boolean {
+  const related = paths.filter((path) => isWithin(path.name, name) || isWithin(name, path.name));
+  const reservations = related.flatMap(({ grants }) => grants.filter(isReservation));
+  if (reservations.length === 0) return false;
+  const inner = related.filter((path) => isWithin(path.name, name));
+  const revoked = new Set(inner.map((path) => reservationFor(container, path.name).audience));
+  return reservations.some(({ audience }) => !revoked.has(audience));
 }
 
 async function isRevoked(context: ObjectContext, reader: ListedReader, revocation: Revocation): Promise<boolean> {

@@ -63,6 +63,11 @@ describe('a dynamic manifest', () => {
     expect([await store('bob', 'bucket/s/'), await store('bob', 'bucket/s/open')]).toEqual([403, 201]);
   });
 
+  /** The ACL of `d/public` outlasts the share. */
+  async function unshare(): Promise<void> {
+    expect(await status('anna', `POST ${SWIFT}/bucket/d?update`, { 'x-object-sharing': '' })).toBe(409);
+  }
+
   async function expectUnreadable(): Promise<void> {
     expect(await status('anna', `GET ${SWIFT}/drop/new`)).toBe(409);
     expect(await status('anna', 'GET /drop/new')).toBe(500);
@@ -80,7 +85,7 @@ describe('a dynamic manifest', () => {
     await share('d', 'read=other');
     expect(await status('bob', `POST ${SWIFT}/drop/new?update`, { 'x-object-meta-note': 'renewed' })).toBe(202);
     expect((await must('GET /drop/new')).text).toBe('current-content');
-    await share('d', '');
+    await unshare();
     await must(`COPY ${SWIFT}/drop/new?multipart-manifest=get`, { destination: 'drop/new' });
     expect((await must('GET /drop/new')).text).toBe('current-content');
   });
@@ -125,7 +130,7 @@ describe('a dynamic manifest', () => {
   it('stays readable for the owner after its writer has lost the right', async () => {
     await share('d', 'read=other');
     await store('bob', 'bucket/d/part');
-    await share('d', '');
+    await unshare();
     expect((await must('GET /drop/new')).text).toBe('current-content');
   });
 });
