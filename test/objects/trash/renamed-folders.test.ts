@@ -1,5 +1,6 @@
 /** Deleted files and earlier times follow a renamed folder. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { Authentication } from '../../../src/objects/auth/authentication.ts';
 import { newTrash } from './fixture.ts';
 
 async function start() {
@@ -73,6 +74,17 @@ describe('the trash of a renamed folder', () => {
     await remove('P/taken');
     await rename('P', 'Q');
     expect([await deleted(), await read('Q/taken')]).toEqual([['P/earlier', 'P/taken'], 'Q/taken']);
+  });
+
+  it('stays below feature level 8, whose index calls version 0.7.0 lacks', async () => {
+    const { put, remove, owner, rename, deleted } = await start();
+    const version = await put('P/x', 'text');
+    await remove('P/x');
+    const supports = vi.spyOn(Authentication.prototype, 'supports').mockResolvedValue(false);
+    onTestFinished(() => supports.mockRestore());
+    await rename('P', 'Q');
+    const { status } = await owner('POST', `/box?trash=revert&name=P/x&version=${version}`);
+    expect([await deleted(), status]).toEqual([['P/x'], 400]);
   });
 
   it('moves for an editor only within its share, and gives no file a reader', async () => {

@@ -68,10 +68,14 @@ async function* deletionsIn({ core, resource, found }: ContainerContext, { from,
 /** `from` is an old version of the file, at its present name or a former one. It loses its id. */
 export async function revertObject(bucket: ContainerContext, name: string, from: NamedNumber): Promise<void> {
   enforce(bucket, 'administer', 'write-data');
-  const source = await versionContext(bucket, from);
+  const source = await versionContext(bucket, from, true);
   for (const effect of ['read-version', 'destroy-version'] as const) enforceEffect(source, effect);
   const target = await inspectOther(bucket, { ...source.resource, name });
   enforceEffect(target, 'write');
+  if (source.found.object?.attributes?.tags) {
+    enforceEffect(source, 'read-old-tags');
+    enforceEffect(target, 'set-tags');
+  }
   if (!(await isSupported(bucket)))
     throw new ArchipelagoError(
       'invalid-argument',
