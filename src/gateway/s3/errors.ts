@@ -59,6 +59,7 @@ const CODES = {
   NotImplemented: [501, 'This server does not implement the request.'],
   OwnershipControlsNotFoundError: [404, 'The bucket has no ownership controls. Its account owns all objects.'],
   ObjectLockConfigurationNotFoundError: [404, 'The bucket does not have object lock.'],
+  OperationAborted: [409, 'The request conflicts with the state of the resource.'],
   PreconditionFailed: [412, 'A precondition of the request failed.'],
   QuotaExceeded: [403, 'The upload would exceed the quota of the account or the bucket.'],
   RequestTimeout: [400, 'The body of the request arrived too slowly.'],
