@@ -49,7 +49,7 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     await see(page, 'Not shared');
     await choose(page, 'note', 'Move…');
     await page.getByRole('dialog').getByRole('button', { name: 'team', exact: true }).click();
-    await see(page.getByRole('dialog'), 'anyone with the link and other');
+    await see(page.getByRole('dialog'), 'anyone with the link and the admins of other');
     await inspect(page, 'readers-picker');
     await press(page, 'Cancel');
     await page.goto(`${site.origin}/#/files/demo?search=p`);
@@ -170,7 +170,7 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     const { site, open, bobsFiles } = await startTeam();
     const page = await open('');
     await rowOf(page, 'note').dragTo(rowOf(page, 'team'));
-    await see(page, 'This would give access to anyone with the link and other.');
+    await see(page, 'This would give access to anyone with the link and the admins of other.');
     await inspect(page, 'readers-drag');
     await press(page, 'Cancel');
     await rowOf(page, 'note').dragTo(rowOf(page, 'own'));
