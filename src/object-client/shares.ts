@@ -44,9 +44,9 @@ export async function changeShare(
       hint: 'share an object or a folder in it, or set the ACLs of the bucket with `swift post`',
     });
   const { isFolder: _, ...stem } = location;
-  const path = location.isFolder ? otherSpelling(stem) : stem;
   // This also rejects a user who is no owner, to whom every path would seem unshared.
   const groups = await listGroups(session, location.account);
+  const path = (await findSharedSpelling(session, stem)) ?? (location.isFolder ? otherSpelling(stem) : stem);
   const warnings = change.revokes ? await revoke(session, stem, change) : [];
   if (!change.revokes && (hasGrantees(change) || change.isPublic))
     await grant(session, path, resolveGroups(groups, location.account, change));
@@ -67,6 +67,16 @@ export async function changeShare(
     warnings.push(`no object is at or below ${share.path} yet`);
   const above = parent && (hasGrantees(own) ? parent : present(parent));
   return { ...share, parent: above, readers: listed?.readers ?? null, ...(change.revokes && { inner: [] }), warnings };
+}
+
+/** `a` and `a/` are two shares, and `a/` is the nearer one. Returns the one that decides for a folder, or null. */
+async function findSharedSpelling(session: Session, stem: Path): Promise<Path | null> {
+  for (const path of [otherSpelling(stem), stem]) {
+    if (!hasGrantees(await getShare(session, path))) continue;
+    const kind = await new Container(session, stem.account, stem.container).probe(stem.name);
+    return kind === 'object' ? null : path;
+  }
+  return null;
 }
 
 /** Returns warnings. */

@@ -89,6 +89,16 @@ describe('share', () => {
     expect(await share('ab', { revokes: true })).toMatchObject({ read: [], write: [], publicUrl: null });
   });
 
+  it.each([
+    ['a/', 'a'],
+    ['a', 'a/'],
+  ])('adds to the share of %s when it is given %s', async (first, second) => {
+    const { share, download } = await startSharing();
+    await share(first, { read: ['demo:carl'] });
+    expect(await share(second, { read: ['other'] })).toMatchObject({ read: ['demo:carl', 'other'] });
+    await download('a/x');
+  });
+
   it('names the folder above, and revokes a folder with or without its slash', async () => {
     const { share, download } = await startSharing();
     await share('a/', { read: ['other'] });
