@@ -48,7 +48,7 @@ async function update(context: ObjectContext, describe: () => Update): Promise<R
   const mark = keepsContent
     ? record.headers[NO_SEGMENTS_HEADER] && { [NO_SEGMENTS_HEADER]: 'true' }
     : { [NO_SEGMENTS_HEADER]: '', ...(await manifestHeaders(context, headers)) };
-  const described = { ...requested, headers: { ...requested.headers, ...mark } };
+  const described: Update = { ...requested, headers: { ...requested.headers, ...mark } };
   // Other content inherits the tags and the ACL, which an upload would have to set.
   const attributes = keepsContent ? {} : { ...(tags && { tags }), ...(isPublic && { isPublic }) };
   enforceWrite(context, { ...described, attributes });

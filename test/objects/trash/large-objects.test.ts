@@ -82,7 +82,7 @@ describe('the bucket of the segments', () => {
   });
 });
 
-it('refuses the requests of `swift delete --all` in a bucket with a trash and its segments, and nowhere else', async () => {
+it('refuses `swift delete --all` in a bucket with a trash and its segments, and nowhere else', async () => {
   const statusesIn = async (session: Session) => {
     await upload(session, 'static', 'a', 'x');
     const statuses: number[] = [];

@@ -117,7 +117,8 @@ describe('a restore of an earlier time', () => {
     await rename('Q', 'R');
     expect(await restore(`${scope}&at=${at}`)).toMatchObject({ restored: 5, skipped: [] });
     expect(await files()).toBe(
-      'R/after:good R/before:good R/deleted-after:good R/deleted-before:good R/new:new R/ruined-and-deleted:good R/same:good',
+      'R/after:good R/before:good R/deleted-after:good R/deleted-before:good ' +
+        'R/new:new R/ruined-and-deleted:good R/same:good',
     );
     expect((await restore(`${scope}&at=${at}`)).restored).toBe(0);
   });
@@ -151,6 +152,19 @@ describe('a restore of an earlier time', () => {
     await rename('P', 'Q');
     await restore(`&at=${at}`);
     expect(await files()).toBe('Q/x:Q/x');
+  });
+
+  it('returns a file whose name was used again before the rename', async () => {
+    const { put, remove, rename, moment, restore, files } = await start();
+    await put('P/x', 'good');
+    const at = moment();
+    for (const content of ['ruined', 'another file']) {
+      await put('P/x', content);
+      await remove('P/x');
+    }
+    await rename('P', 'Q');
+    await restore(`&prefix=Q/&at=${at}`);
+    expect(await files()).toBe('Q/x:good');
   });
 
   it('gives earlier content no reader whom only the move has admitted', async () => {

@@ -2,7 +2,7 @@
  * The segments that belong to a large object: those in `BUCKET_segments`, unless another manifest refers to them. The
  * index has no references from segments to manifests, so finding those takes a scan.
  */
-import { forEachBounded } from '../../../base/index.ts';
+import { collect, forEachBounded } from '../../../base/index.ts';
 import type { ListedVersion } from '../../calls.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import {
@@ -183,7 +183,7 @@ export class SegmentRemoval {
     for (const manifest of manifests) {
       manifest.keepsSegments ||= !mayRemove;
       for (const prefix of mayRemove ? manifest.prefixes : []) {
-        const rows = await Array.fromAsync(scanVersions(context.core, segments, { prefix }));
+        const rows = await collect(scanVersions(context.core, segments, { prefix }));
         await forEachBounded(
           Map.groupBy(rows, ({ name }) => name),
           PARALLEL_SEGMENTS,

@@ -1,7 +1,7 @@
 /**
  * The segments of a manifest that is an old version. Swift clients delete them with it, and `swift upload` may
- * overwrite them for its successor, so they are often old versions too. A static manifest has their ETags. A dynamic one
- * has only a prefix, and stands for the segments of its time.
+ * overwrite them for its successor, so they are often old versions too. A static manifest has their ETags.
+ * A dynamic one has only a prefix, and stands for the segments of its time.
  */
 import type { ListedVersion } from '../../calls.ts';
 import type { ObjectKey } from '../../core/keys.ts';

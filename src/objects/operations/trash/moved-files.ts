@@ -31,7 +31,7 @@ interface Arrival {
   readonly last: number;
 }
 
-/** The restore of one moved file. If the file is deleted, `deleted` returns it first, with the checks of its readers. */
+/** The restore of one moved file. `deleted` returns a deleted one first, together with its shares and links. */
 export interface MovedFile {
   readonly name: string;
   readonly deleted: RestorableVersion | null;
@@ -92,7 +92,9 @@ export class MovedFiles {
     if (last === null) return null;
     const deleted = object === null ? await this.rowOf({ name, version: found.last }) : null;
     if (hasSameState(last, origin.record)) return deleted && { name, deleted, earlier: null };
-    return { name, deleted, earlier: await this.rowOf({ name: origin.name, version: numberOf(origin.record) }) };
+    const earlier = await this.rowOf({ name: origin.name, version: numberOf(origin.record) });
+    // A last version that only a copy could return would be replaced at once.
+    return { name, deleted: deleted?.markers.length && !deleted.isManifest ? deleted : null, earlier };
   }
 
   /** Returns an `Origin` if the name itself had a file at that time, which the scan of old versions finds too. */

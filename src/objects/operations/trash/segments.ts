@@ -1,4 +1,5 @@
 /** Swift clients delete the segments of a large object with it. Without them, a restored manifest has no content. */
+import { collect } from '../../../base/index.ts';
 import type { ListedVersion } from '../../calls.ts';
 import {
   MANIFEST_HEADER,
@@ -94,7 +95,7 @@ async function surveyDynamic(manifest: ObjectContext, dynamic: Prefix): Promise<
     return name === null ? 'current' : { missing: `${container}/${name}` };
   }
   const bucket = { account: resource.account, container };
-  const rows = await Array.fromAsync(pastSegments(core, bucket, { prefix }, time));
+  const rows = await collect(pastSegments(core, bucket, { prefix }, time));
   if (rows.length === 0 && !record.headers[NO_SEGMENTS_HEADER]) return { missing: `${container}/${prefix}` };
   const names = new Set(rows.map(({ name }) => name));
   const isAdded = (row: ListedVersion) => row.isLatest && !row.isMarker && !names.has(row.name);
