@@ -466,6 +466,15 @@ export interface OnceRequest {
   readonly request: unknown;
 }
 
+/** Whether a call can remove, move or share an object. The rules for that depend on the feature level. */
+export function dependsOnLevel(call: { readonly name: string; readonly request: unknown }): boolean {
+  if (call.name !== 'once') return false;
+  const { name, request } = call.request as OnceRequest;
+  if (name !== 'commit') return name !== 'postBlock' && name !== 'commitPart';
+  const { moved, origin, sharing } = request as Commit;
+  return (moved ?? origin ?? sharing) !== undefined;
+}
+
 interface ReceiptCalls {
   /** A stamp for the ids of new requests. */
   stamp(request: Record<string, never>): Promise<string>;

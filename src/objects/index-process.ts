@@ -4,7 +4,7 @@
  */
 
 export { chargedAccount, isLightCall } from './account-scheduler.ts';
-export { isChange } from './calls.ts';
+export { dependsOnLevel, isChange } from './calls.ts';
 export { IndexOwner } from './index/index-owner.ts';
 export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
 export type { IndexReport } from './repair/findings.ts';

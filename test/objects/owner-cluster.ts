@@ -117,6 +117,7 @@ export class OwnerNode {
       blockStore: this.interceptStore(cluster.store),
       pageCache: new PageCache(),
       lease: () => this.lease.current,
+      level: () => LATEST_LEVEL,
       bootId: 'boot',
       clock,
       log: silentLog,

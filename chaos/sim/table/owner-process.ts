@@ -3,7 +3,7 @@ import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/ba
 import { PageCache } from '../../../src/mapper/index.ts';
 import type { IndexCalls } from '../../../src/objects/calls.ts';
 import { IndexOwner } from '../../../src/objects/index/index-owner.ts';
-import type { Command, VolumeRecord } from '../../../src/registry/index.ts';
+import { type Command, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ManualClock } from '../manual-clock.ts';
 import type { SimRegistry } from '../volume/registry.ts';
@@ -44,6 +44,7 @@ export class OwnerProcess {
       blockStore: this.store,
       pageCache: new PageCache(),
       lease: () => lease,
+      level: () => LATEST_LEVEL,
       bootId: `boot ${ground.boot}`,
       clock: this.clock,
       log: silentLog,

@@ -3,9 +3,11 @@
 import {
   ArchipelagoError,
   type Clock,
+  CoalescedRuns,
   type FairTurns,
   type LivenessEpoch,
   type Log,
+  supports,
   type VolumeId,
 } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
@@ -22,6 +24,7 @@ import { Tasks } from '../../daemon/tasks.ts';
 import { PageCache } from '../../mapper/index.ts';
 import {
   chargedAccount,
+  dependsOnLevel,
   IndexOwner,
   IndexRepairs,
   type IndexReport,
@@ -110,12 +113,14 @@ class IndexServices {
   private readonly turns: FairTurns | undefined;
   private readonly records = new Map<VolumeId, VolumeRecord>();
   private readonly scopes = new ScopeMembers();
+  private readonly barriers: CoalescedRuns;
   private livenessEpoch = 0 as LivenessEpoch;
   private level = 0;
 
   constructor({ config, bootId, store, clock, log, request, turns }: IndexServicesOptions) {
     this.turns = turns;
     this.store = store;
+    this.barriers = new CoalescedRuns(() => request('barrier', {}));
     this.lease = new NodeLease(clock, config.ioTimeoutMs);
     // The method table cannot express which result type belongs to which command.
     const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
@@ -195,6 +200,15 @@ class IndexServices {
     // Without an id, a retry could apply the change twice.
     if (isChange(call.name))
       return Promise.reject(new ArchipelagoError('unavailable', `the change '${call.name}' has no request id`));
+    if (supports(this.level, 'completeRevocations') || !dependsOnLevel(call)) return this.serveInTurn(call);
+    // A gateway that has seen a higher level relies on its rules. See ADR 50.
+    return this.barriers.run().then(
+      () => this.serveInTurn(call),
+      (cause) => Promise.reject(new ArchipelagoError('unavailable', 'cannot confirm the feature level', { cause })),
+    );
+  }
+
+  private serveInTurn(call: ChargedCall): Promise<unknown> {
     if (this.turns === undefined) return this.monitor.serve(call);
     const { name, request, payer } = call;
     return this.turns
