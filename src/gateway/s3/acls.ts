@@ -49,7 +49,7 @@ async function getBucketAcl(_request: S3Request, context: core.ContainerContext)
 }
 
 async function putBucketAcl(request: S3Request, context: core.ContainerContext): Promise<HttpResponse> {
-  const acl = await readAcl(request, context);
+  const { acl } = await readAcl(request, context);
   if (acl !== 'indirect') await core.putBucketAcl(context, acl);
   else if (!core.hasPublicObjects(context.found.container)) await core.putBucketAcl(context, 'private');
   return empty(200);
@@ -63,11 +63,9 @@ async function getObjectAcl(request: S3Request, opened: core.ObjectContext): Pro
 }
 
 async function putObjectAcl(request: S3Request, opened: core.ObjectContext): Promise<HttpResponse> {
-  const acl = await readAcl(request, opened);
+  const { acl, isStrict } = await readAcl(request, opened);
   const context = core.withConditionValues(opened, { 's3:x-amz-acl': acl === 'indirect' ? 'private' : acl });
   const access = acl === 'indirect' ? acl : isPublicObject(acl) ? 'public' : 'private';
-  // s3cmd sends the source's ACL as a document after each copy, which must neither fail nor end a share.
-  const isStrict = headerOf(request, 'x-amz-acl') === 'private';
   const headers = await updateVersion(request, context, async (version) => {
     const changed = await core.setObjectAccess(context, version, access);
     if (isStrict) refuseRemaining(await core.endNamedAccess(context, changed));
@@ -88,14 +86,17 @@ function refuseRemaining(readers: readonly ListedReader[] | 'unnamed'): void {
   );
 }
 
-async function readAcl(request: S3Request, context: core.RequestContext): Promise<core.CannedAcl | 'indirect'> {
+/** `isStrict` means that the client expects the access of others to end. */
+async function readAcl(request: S3Request, context: core.RequestContext) {
   const { account } = context.resource;
   const inHeaders = aclInHeaders(request, account);
   const document = await readDocument(request, MAX_ACL_BYTES);
   if ((inHeaders === undefined) === (document.byteLength === 0))
     throw new S3Error('InvalidRequest', 'The ACL must be either in the headers or in the body.');
   await core.confirmAuthorized(context);
-  const acl = inHeaders ?? aclInDocument(parseXml(document, ROOT), account);
+  const given = inHeaders ?? aclInDocument(parseXml(document, ROOT), account);
+  const acl = given === 'withdrawn' ? 'private' : given;
   if (acl !== 'private' && acl !== 'indirect') await requireBucketName(context);
-  return acl;
+  // s3cmd sends the source's ACL as a document after each copy, which must neither fail nor end a share.
+  return { acl, isStrict: given === 'withdrawn' || headerOf(request, 'x-amz-acl') === 'private' };
 }

@@ -60,7 +60,8 @@ function parseGrantee(text: string, permission: string): Grant {
   return { type, grantee: value.trim().replace(/^"(.*)"$/, '$1'), permission };
 }
 
-export function aclInDocument(document: XmlElement, owner: string): CannedAcl | 'indirect' {
+/** `withdrawn` is an indirect ACL from which the client has removed the grant to all users. */
+export function aclInDocument(document: XmlElement, owner: string): CannedAcl | 'indirect' | 'withdrawn' {
   if ((document.only('Owner', 'AccessControlList').optional('Owner')?.textOf('ID') ?? owner) !== owner)
     throw new S3Error('AccessDenied', 'An ACL cannot change the owner.');
   const grants = (document.optional('AccessControlList')?.only('Grant').children ?? []).map((grant) => {
@@ -73,7 +74,8 @@ export function aclInDocument(document: XmlElement, owner: string): CannedAcl | 
   });
   const unmarked = grants.filter(({ grantee }) => grantee !== INDIRECT);
   const acl = cannedAclOf(unmarked, owner);
-  return acl === 'public-read' && unmarked.length < grants.length ? 'indirect' : acl;
+  if (unmarked.length === grants.length) return acl;
+  return acl === 'public-read' ? 'indirect' : acl === 'private' ? 'withdrawn' : acl;
 }
 
 /** The owner always has full control, so its grants change nothing. */

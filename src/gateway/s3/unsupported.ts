@@ -45,6 +45,7 @@ const KNOWN_HEADERS = new Set(
     'max-parts',
     'metadata-directive',
     'mp-object-size',
+    'object-annotation-directive',
     'object-attributes',
     'object-lock-legal-hold',
     'object-lock-mode',

@@ -98,6 +98,15 @@ describe('the ACL private on an object', () => {
     ]);
   });
 
+  it('also fails for a document from which s3cmd has removed the grant to all users', async () => {
+    const { world, post } = await sharedWorld();
+    await post('', { 'x-container-read': '.r:*' });
+    const { text } = await raw(world, 'anna', 'GET /bucket/docs/b?acl');
+    const body = text.replace(/<Grant>.*?<\/Grant>/, '');
+    expect([text.includes(ALL_USERS), body.includes(ALL_USERS)]).toEqual([true, false]);
+    expect(await statusOf(world, 'anna', 'PUT /bucket/docs/b?acl', { body })).toBe(409);
+  });
+
   it('names no reader to a client that only a policy admits', async () => {
     const { world } = await sharedWorld();
     await setPolicy(world, allow(USERS.carl, 'PutObjectAcl'));
