@@ -1,11 +1,12 @@
 /** The gateway's side of copies and moves of hidden content. `sharing/arrivals.ts` has the rule. */
 import type { Commit } from '../calls.ts';
 import type { Metadata } from '../core/copies.ts';
+import { manifestBucketOf } from '../core/manifests.ts';
 import { numberOf } from '../core/versions.ts';
 import { findExposure, type NameAccess, sourcesAt } from '../sharing/arrivals.ts';
 import { NO_GRANT } from '../sharing/grants.ts';
 import { isFile, pathsAbove, type SharedPath } from '../sharing/paths.ts';
-import { isOwner } from './context.ts';
+import { inspectOther, isOwner } from './context.ts';
 import { sharingOfWrite } from './effects.ts';
 import type { ObjectContext } from './objects.ts';
 import { ObjectError } from './types.ts';
@@ -31,6 +32,7 @@ export async function protectSource(
   const record = found.object;
   // A snapshot in the virtual container has no record and no share.
   if (record === null) return {};
+  if (manifestBucketOf(resource.container) !== null) await refuseSegmentExposure(source, target);
   if (!(await core.authentication.supports(principal.identity, 'unaskedReaders'))) {
     if (found.container?.hasShares && isFile(resource.name, record)) await refuseExposure(source, target, object);
     return {};
@@ -39,6 +41,19 @@ export async function protectSource(
   const { account, container, name } = resource;
   const mayHide = !refuses && isOwner(target);
   return { origin: { account, container, name, ...(isOld ? { version: numberOf(record) } : file), mayHide } };
+}
+
+/**
+ * rclone copies a large object segment by segment, and then stores a new manifest. The name of a segment begins with
+ * that of its manifest, so the shares of the manifest's bucket decide. No share can hide the future manifest.
+ */
+async function refuseSegmentExposure(source: ObjectContext, target: ObjectContext): Promise<void> {
+  const inManifestBucket = (context: ObjectContext) => {
+    const container = manifestBucketOf(context.resource.container);
+    return container === null ? context : inspectOther(context, { ...context.resource, container });
+  };
+  const from = await inManifestBucket(source);
+  if (from.found.container?.hasShares) await refuseExposure(from, await inManifestBucket(target), {});
 }
 
 async function refuseExposure(source: ObjectContext, target: ObjectContext, { attributes }: CopyTerms['object']) {

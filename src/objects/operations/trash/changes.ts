@@ -6,7 +6,7 @@ import { CHANGED_AT_ONCE, type FolderRename, type RestorableVersion } from '../.
 import type { ContainerContext } from '../containers.ts';
 import { confirmAuthorized, enforce, inspectOther, isAllowed } from '../context.ts';
 import { allowsEffect, enforceEffect } from '../effects.ts';
-import { openNames } from '../moves.ts';
+import { openNames, policyChange } from '../moves.ts';
 import { enforcePossibleWrite } from '../possible-rights.ts';
 import { unlessRefused } from '../types.ts';
 import { versionContext } from './selection.ts';
@@ -27,7 +27,11 @@ export async function moveTrash(context: ContainerContext, rename: FolderRename)
   const mayMove = ({ name }: RestorableVersion) => {
     const [source, newName] = [names(name), rename.to + name.slice(rename.from.length)];
     if (newName === '' || Buffer.byteLength(newName) > MAX_NAME_BYTES) return false;
-    return isAllowed(source, 'read') && allowsEffect(source, 'delete') && allowsEffect(names(newName), 'write');
+    const target = names(newName);
+    // A policy can open old versions, and the client has not named this file.
+    const { addsAllow, losesDeny } = policyChange(source, target);
+    if (addsAllow || losesDeny) return false;
+    return isAllowed(source, 'read') && allowsEffect(source, 'delete') && allowsEffect(target, 'write');
   };
   for await (const rows of deletionsIn(context, rename)) {
     await confirmAuthorized(context);
