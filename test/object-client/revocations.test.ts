@@ -247,6 +247,20 @@ describe('a deletion by any client', () => {
     expect(await status('bob', 'PUT', 'inbox/a')).toBe(403);
   });
 
+  it('ends a write share whose marker is deleted before its last file', async () => {
+    const { status, deleteAll } = await start({ docs2: 'write=other' });
+    await deleteAll('docs2/', 'docs2/x');
+    expect(await status('bob', 'PUT', 'docs2/a')).toBe(403);
+  });
+
+  it('keeps the share of an emptied inbox that version 0.7.0 has shared without a marker', async () => {
+    const { index, status, deleteAll } = await start({});
+    const grants = [{ access: 'write', text: 'other' }] as const;
+    await index.changeSharing({ account: 'demo', container: 'box', name: 'docs2', grants, conditions: {} });
+    await deleteAll('docs2/x');
+    expect(await status('bob', 'PUT', 'docs2/a')).toBe(201);
+  });
+
   it('returns the share with a restore, also of markers that were deleted later', async () => {
     const { as, store, reads, deleteAll } = await start({ docs2: 'read=other' });
     await as((session) => new Trash(session, at('')).setRetention(86_400, true));

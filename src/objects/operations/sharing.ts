@@ -81,7 +81,7 @@ async function markFolder(context: ObjectContext): Promise<void> {
     const target = await openOther(context, 'write', { ...resource, name: folderPrefix(resource.name) });
     if (target.found.object === null) await putObject(target, FOLDER_MARKER);
   };
-  // A quota, a policy or a full store may refuse the marker. The share then ends with the folder's last file.
+  // A quota, a policy or a full store may refuse the marker. The share then outlives the folder's files anyway.
   await mark().catch((error: unknown) => {
     if (!(error instanceof ObjectError) && ArchipelagoError.from(error, 'marking a folder').code !== 'no-space')
       throw error;

@@ -23,6 +23,8 @@ export interface SharedPath {
   readonly link: string;
   /** The path was shared while it had no object, or a folder marker. */
   readonly isFolder: boolean;
+  /** The marker of this folder with a write share was deleted. Needs `completeRevocations`. */
+  readonly hasLostMarker?: true;
   readonly ended?: EndedAccess;
 }
 

@@ -34,7 +34,13 @@ const grantList = { id: 1, type: 'Grant', rule: 'repeated' };
 
 const paths = recordCodec<Omit<SharedPath, 'name'>>(
   'share',
-  { grants: grantList, link: text(2), isFolder: { id: 3, type: 'bool' }, ended: { id: 4, type: 'Ended' } },
+  {
+    grants: grantList,
+    link: text(2),
+    isFolder: { id: 3, type: 'bool' },
+    ended: { id: 4, type: 'Ended' },
+    hasLostMarker: { id: 5, type: 'bool' },
+  },
   {
     messages: {
       Grant: { fields: { access: text(1), text: text(2), audience: text(3) } },
@@ -63,8 +69,14 @@ const nameIn = (key: Uint8Array) => Buffer.from(key.subarray(key.lastIndexOf(0) 
 
 export function sharedPathOf(entry: TableEntry | null): SharedPath | null {
   if (entry === null) return null;
-  const { grants, link, isFolder, ended } = paths.decode(entry.value);
-  const path = { name: nameIn(entry.key), grants: grants.map(copyGrant), link, isFolder };
+  const { grants, link, isFolder, ended, hasLostMarker } = paths.decode(entry.value);
+  const path = {
+    name: nameIn(entry.key),
+    grants: grants.map(copyGrant),
+    link,
+    isFolder,
+    ...(hasLostMarker && { hasLostMarker }),
+  };
   if (!ended) return path;
   const { grantsVersion, linkVersion, resetAtMs } = ended;
   const copied = { grants: ended.grants.map(copyGrant), grantsVersion, link: ended.link, linkVersion, resetAtMs };

@@ -23,6 +23,7 @@ const carriedFolders = new WeakMap<Step, readonly string[]>();
 export function endLinksOfEmptied(step: Step, clock: Clock, removed: ObjectKey): void {
   step.need(folderKeysOf(removed));
   step.changeAtEnd(() => {
+    noteLostMarker(step, clock, removed);
     const endsShare = (path: SharedPath) =>
       !carriedFolders.get(step)?.includes(path.name) && isDue(step, removed, path);
     for (const path of findEmptied(step, removed, (each) => hasFolderLink(each) || endsShare(each))) {
@@ -47,9 +48,24 @@ export function suspendLinksOfMoved(step: Step, clock: Clock, from: MoveEnd, to:
 
 const hasFolderLink = ({ link }: SharedPath): boolean => isFolderLink(link) && !isMovingLink(link);
 
+/** An inbox that has never had a marker, such as one that version 0.7.0 has shared, outlives its files. */
+const isKeptInbox = ({ isFolder, grants, hasLostMarker }: SharedPath): boolean =>
+  isFolder && !hasLostMarker && grants.some(({ access }) => access === 'write');
+
+/** Clients may delete the marker of a folder before its files. */
+function noteLostMarker(step: Step, clock: Clock, removed: ObjectKey): void {
+  const original = step.original(objectKey(removed));
+  if (!step.supports('completeRevocations') || original === null || isFileEntry(original)) return;
+  const folder = folderPrefix(removed.name);
+  for (const name of [folder, folder.slice(0, -1)].filter(Boolean)) {
+    const path = sharedPathOf(step.get(shareKey({ ...removed, name })));
+    if (path && isKeptInbox(path)) storePath(step, clock, { ...removed, name }, path, { ...path, hasLostMarker: true });
+  }
+}
+
 /** Whether the share ends if its folder is empty. It also covers a file with the name of the folder. */
 function isDue(step: Step, place: ObjectKey, path: SharedPath): boolean {
-  if (!step.supports('completeRevocations') || !isEndable(path)) return false;
+  if (!step.supports('completeRevocations') || !isEndable(path) || isKeptInbox(path)) return false;
   const [own, marker] = [path.name, folderPrefix(path.name)].map((name) => step.get(objectKey({ ...place, name })));
   return marker === null && !(own && isFileEntry(own));
 }
