@@ -25,7 +25,7 @@ export class AccountShares {
     let from: string | null = null;
     do {
       const cleanup: Cleanup = { name: 'revokeRules', request: { account, user, from } };
-      const reply = await this.files('whileVacant', cleanup);
+      const reply: { result: unknown } | null = await this.files('whileVacant', cleanup);
       from = reply && (reply.result as { next: string | null }).next;
     } while (from !== null);
   }
