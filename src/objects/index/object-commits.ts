@@ -15,7 +15,7 @@ import { lifecycleSubject } from '../lifecycle/rules.ts';
 import { uploadKey, uploadOf } from '../multipart/records.ts';
 import { objectOf, snapshotTag } from '../object-codec.ts';
 import { keyOfTag } from '../pending/records.ts';
-import type { Source } from '../sharing/arrivals.ts';
+import type { Source } from '../readers/arrivals.ts';
 import type { CopyOrigin } from '../sharing/moves.ts';
 import { withUnknownReaders } from '../sharing/readers.ts';
 import { claimBucket } from './buckets/bucket-steps.ts';

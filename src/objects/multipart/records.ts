@@ -8,8 +8,8 @@ import type { Committed } from '../calls.ts';
 import type { Metadata } from '../core/copies.ts';
 import { type ObjectKey, objectKey, objectsOf } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
+import type { RecordedAccess } from '../readers/arrivals.ts';
 import { recordCodec } from '../record-codec.ts';
-import type { RecordedAccess } from '../sharing/arrivals.ts';
 
 export const PARTS = Buffer.from('e');
 export const ENDED_UPLOADS = Buffer.from('f');

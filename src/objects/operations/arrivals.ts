@@ -1,9 +1,9 @@
-/** The gateway's side of copies and moves of hidden content. `sharing/arrivals.ts` has the rule. */
+/** The gateway's side of copies and moves of hidden content. `readers/arrivals.ts` has the rule. */
 import type { Commit } from '../calls.ts';
 import type { Metadata } from '../core/copies.ts';
 import { manifestBucketOf } from '../core/manifests.ts';
 import { numberOf } from '../core/versions.ts';
-import { findExposure, type NameAccess, sourcesAt } from '../sharing/arrivals.ts';
+import { findExposure, type NameAccess, sourcesAt } from '../readers/arrivals.ts';
 import { NO_GRANT } from '../sharing/grants.ts';
 import { isFile, pathsAbove, type SharedPath } from '../sharing/paths.ts';
 import { inspectOther, isOwner } from './context.ts';

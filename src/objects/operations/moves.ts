@@ -2,7 +2,7 @@
 import { MAX_NAME_BYTES } from '../core/records.ts';
 import { readingChange } from '../policy/policy.ts';
 import { forPrefix } from '../policy/prefixes.ts';
-import { findExposure, type NameAccess, sourcesAt } from '../sharing/arrivals.ts';
+import { findExposure, type NameAccess, sourcesAt } from '../readers/arrivals.ts';
 import { type ListedPath, PATHS_AT_ONCE } from '../sharing/calls.ts';
 import { escapesDeny } from '../sharing/exposure.ts';
 import type { AccessKeeping, Folder, FolderMove, SharingRights } from '../sharing/moves.ts';

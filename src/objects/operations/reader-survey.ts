@@ -16,11 +16,11 @@ import { objectsOf } from '../core/keys.ts';
 import { isManifest } from '../core/manifests.ts';
 import { containersIn } from '../packed-list.ts';
 import type { Lookup } from '../policy/decision.ts';
+import { type BucketAccess, folderTarget, listReaders, objectTarget } from '../readers/reader-list.ts';
 import { type ListedPath, PATHS_AT_ONCE } from '../sharing/calls.ts';
 import { audienceOf, GROUP_HEADER, groupsOf } from '../sharing/grants.ts';
 import { isFolderLink } from '../sharing/links.ts';
 import { folderPrefix, isFolderMarker, pathsAbove, type SharedPath } from '../sharing/paths.ts';
-import { type BucketAccess, folderTarget, listReaders, objectTarget } from '../sharing/reader-list.ts';
 import { VERSIONS } from '../version-codec.ts';
 import { withPolicy } from './policy-lookups.ts';
 

@@ -1,5 +1,5 @@
 /** Reports the readers that an upload, a copy or a move would add, and ends the shares of deleted folders. */
-import { findExposure, sourcesAt } from '../sharing/arrivals.ts';
+import { findExposure, sourcesAt } from '../readers/arrivals.ts';
 import type { EndedRevocation } from '../sharing/ended.ts';
 import { admitsUsers, isReservation } from '../sharing/grants.ts';
 import { activeLink, isMovingLink } from '../sharing/links.ts';

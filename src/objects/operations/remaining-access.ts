@@ -1,11 +1,11 @@
 /** Finds who still reaches a path after a revocation or a hiding. */
 import { includesParty, type ListedReader, type Party, type ReaderRight } from '../../base/index.ts';
 import { type ObjectKey, objectKey, prefixEnd } from '../core/keys.ts';
+import { readersOfFolder, readersOfObject } from '../readers/reader-list.ts';
 import { PATHS_AT_ONCE } from '../sharing/calls.ts';
 import { reservationFor } from '../sharing/exposure.ts';
 import { EVERY_USER, isReservation } from '../sharing/grants.ts';
 import { folderPrefix, isFile, type SharedPath } from '../sharing/paths.ts';
-import { readersOfFolder, readersOfObject } from '../sharing/reader-list.ts';
 import { accessOfAudience, expandGroup, isWithin, type Revocation } from '../sharing/revocation.ts';
 import { inspectOther } from './context.ts';
 import { allowsEffect } from './effects.ts';

@@ -1,4 +1,4 @@
-/** The part of a step that keeps hidden content hidden under its new name. `sharing/arrivals.ts` has the rule. */
+/** The part of a step that keeps hidden content hidden under its new name. `readers/arrivals.ts` has the rule. */
 import type { Clock } from '../../../base/index.ts';
 import type { Refused } from '../../calls.ts';
 import { accountOf, containerOf } from '../../codec.ts';
@@ -6,12 +6,12 @@ import { accountKey, containerKey, type ObjectKey, objectKey, shareKey } from '.
 import type { ObjectRecord } from '../../core/records.ts';
 import { objectOf } from '../../object-codec.ts';
 import { parseStoredPolicy } from '../../operations/policy-lookups.ts';
-import * as rule from '../../sharing/arrivals.ts';
+import * as rule from '../../readers/arrivals.ts';
+import type { BucketAccess } from '../../readers/reader-list.ts';
 import { beforeDeletion } from '../../sharing/ended.ts';
 import { NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
 import type { CopyOrigin } from '../../sharing/moves.ts';
 import { folderPrefix, isFolderMarker, isTooDeep } from '../../sharing/paths.ts';
-import type { BucketAccess } from '../../sharing/reader-list.ts';
 import { describesHidden, isHidden } from '../../sharing/readers.ts';
 import { type ContainerName, sharedPathOf } from '../../sharing/records.ts';
 import { readConfiguration } from '../buckets/bucket-steps.ts';

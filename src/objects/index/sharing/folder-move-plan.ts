@@ -17,14 +17,14 @@
  * old path keeps a blocking entry if a share or link above it would otherwise open its old versions and late uploads.
  */
 import { MAX_NAME_BYTES } from '../../core/records.ts';
-import { findExposure, type NameAccess, sourcesAt } from '../../sharing/arrivals.ts';
+import { findExposure, type NameAccess, sourcesAt } from '../../readers/arrivals.ts';
+import type { BucketAccess } from '../../readers/reader-list.ts';
 import { isLive } from '../../sharing/ended.ts';
 import * as exposure from '../../sharing/exposure.ts';
 import { admitsUsers, isReservation, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';
 import { isMovingLink, setMoving } from '../../sharing/links.ts';
 import { type Folder, type FolderMove, type FolderRefusal, isWithinRights } from '../../sharing/moves.ts';
 import { isTooDeep, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
-import type { BucketAccess } from '../../sharing/reader-list.ts';
 import { unshared } from './object-moves.ts';
 
 export interface FolderState extends Folder {

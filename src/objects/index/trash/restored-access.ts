@@ -8,7 +8,7 @@ import { accountOf } from '../../codec.ts';
 import { accountKey, linkKey, type ObjectKey, objectKey } from '../../core/keys.ts';
 import type { DeletionFields, ObjectRecord } from '../../core/records.ts';
 import { numberOf } from '../../core/versions.ts';
-import { findExposure } from '../../sharing/arrivals.ts';
+import { findExposure } from '../../readers/arrivals.ts';
 import { withEnded, withoutEnded } from '../../sharing/ended.ts';
 import { ownGrants, remainderOf } from '../../sharing/exposure.ts';
 import { admitsUsers, isReservation, NO_GRANT, SHARING_LIMITS } from '../../sharing/grants.ts';

@@ -14,9 +14,9 @@ import { CANNED_ACL_HEADER } from '../policy/canned-acls.ts';
 import { type BucketPermission, PERMISSIONS } from '../policy/permissions.ts';
 import { ANYONE, type Policy } from '../policy/policy.ts';
 import { type PolicyTarget, type Reach, statementsReaching } from '../policy/reach.ts';
-import { admitsUsers, audienceOf, EVERY_USER, GROUP_HEADER, isName } from './grants.ts';
-import { activeLink, isFolderLink, isMovingLink, setMoving } from './links.ts';
-import { linkedFoldersOf, nearestShare, type SharedPath } from './paths.ts';
+import { admitsUsers, audienceOf, EVERY_USER, GROUP_HEADER, isName } from '../sharing/grants.ts';
+import { activeLink, isFolderLink, isMovingLink, setMoving } from '../sharing/links.ts';
+import { linkedFoldersOf, nearestShare, type SharedPath } from '../sharing/paths.ts';
 
 /** Everything that decides about the access to a bucket's objects. */
 export interface BucketAccess {

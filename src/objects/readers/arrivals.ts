@@ -8,11 +8,11 @@
  */
 import { type ListedReader, readersBeyond } from '../../base/index.ts';
 import type { ObjectAttributes } from '../core/attributes.ts';
-import { settled } from './exposure.ts';
-import { EVERY_USER, type Grant, NO_GRANT } from './grants.ts';
-import { nearestShare, pathsAbove } from './paths.ts';
+import { settled } from '../sharing/exposure.ts';
+import { EVERY_USER, type Grant, NO_GRANT } from '../sharing/grants.ts';
+import { nearestShare, pathsAbove } from '../sharing/paths.ts';
+import { isHidden, isRecorded } from '../sharing/readers.ts';
 import { type BucketAccess, readersOfObject } from './reader-list.ts';
-import { isHidden, isRecorded } from './readers.ts';
 
 const OPEN: Grant = { access: 'read', text: EVERY_USER, audience: EVERY_USER };
 
