@@ -30,7 +30,7 @@ const COMPONENTS = {
   'gateway/admin': ['base', 'api', 'sockets', 'gateway/dashboard'],
   'gateway/object-http': ['base', 'api', 'objects', 'sockets'],
   'gateway/s3': ['base', 'objects', 'gateway/object-http'],
-  'gateway/swift': ['base', 'objects', 'gateway/object-http'],
+  'gateway/swift': ['base', 'terminal', 'objects', 'gateway/object-http'],
   'gateway/files': ['base', 'api', 'objects', 'sockets', 'object-client', 'gateway/(web|object-http|swift)'],
   'gateway/cli': [...CLIENTS, 'base', 'crypto', 'terminal', 'api', 'nbd', 'gateway/nbd', 'gateway/dashboard'],
 };

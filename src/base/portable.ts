@@ -8,15 +8,11 @@ export {
   type ListedReader,
   type OpenPath,
   type OpenPathPage,
-  type Party,
-  type ReaderLimit,
   type ReaderList,
-  type ReaderRight,
-  readersBeyond,
 } from './reader-lists.ts';
-export { describeAccess, describeCause, describeLimits, describeReader, describeReaders } from './reader-texts.ts';
+export { describeAccess, describeCause, describeLimits, describeReader } from './reader-texts.ts';
 export { Semaphore } from './semaphore.ts';
-export { abbreviate, plural, withoutTrailingSlashes } from './text.ts';
+export { abbreviate, plural } from './text.ts';
 export type {
   CallerDescription,
   IssuedKey,

@@ -111,8 +111,3 @@ export const keyOfGrantee = (grantee: string): string =>
 export function withGrantees(list: readonly string[], added: readonly string[]): string[] {
   return [...new Map([...list, ...added].map((each) => [keyOfGrantee(each), each])).values()];
 }
-
-export function withoutGrantees(list: readonly string[], removed: readonly string[]): string[] {
-  const keys = new Set(removed.map(keyOfGrantee));
-  return list.filter((each) => !keys.has(keyOfGrantee(each)));
-}

@@ -2,7 +2,6 @@
  * Object versions, with the rules of S3. Every version has a number, which orders the versions of a name. A version
  * that is written while versioning is not enabled is the `null` version, and replaces the previous `null` version.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { FIRST_VERSION_NUMBER } from '../../base/index.ts';
 import type { ContainerRecord, ObjectRecord, VersionFields } from './records.ts';
 
@@ -34,13 +33,6 @@ export function nextNumber(lastNumber: number | undefined, epoch: number): numbe
 
 /** The time of a version's content, which a change of metadata does not renew. */
 export const writtenAt = ({ writtenAtMs, modifiedAtMs }: ObjectRecord): number => writtenAtMs ?? modifiedAtMs;
-
-export const hasSameState = (a: ObjectRecord, b: ObjectRecord): boolean => isDeepStrictEqual(stateOf(a), stateOf(b));
-
-/** What a copy has in common with its source. Each copy of a snapshot has its own ETag. */
-function stateOf({ snapshot, slo, etag, size, contentType, headers }: ObjectRecord) {
-  return [slo ?? [size, snapshot === null ? etag : snapshot.root], contentType, { ...headers }];
-}
 
 /** Whether a current object stays as an old version when it is overwritten or deleted. */
 export function isKept(record: VersionFields, container: ContainerRecord | null): boolean {

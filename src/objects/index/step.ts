@@ -27,9 +27,6 @@ export interface StepOptions {
   readonly level?: (() => number) | undefined;
 }
 
-export const isEnabled = ({ level }: Pick<StepOptions, 'level'>, feature: Feature): boolean =>
-  level === undefined || supports(level(), feature);
-
 /** Ends one run of a step. */
 class KeysNeeded extends Error {
   readonly keys: readonly Uint8Array[];

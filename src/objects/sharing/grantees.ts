@@ -17,7 +17,7 @@ export interface GranteeQuery {
 type UsersOf = (account: string) => readonly string[];
 
 /** Group names have no case, and people overlook it in other names. */
-export const findIgnoringCase = (names: readonly string[], name: string): string | undefined =>
+const findIgnoringCase = (names: readonly string[], name: string): string | undefined =>
   names.find((each) => each.toLowerCase() === name.toLowerCase());
 
 /** Returns a message for the client, or undefined. */

@@ -39,7 +39,7 @@ export interface Revocation {
 export const revokesAny = ({ read, write, endsLinks, hides }: Revocation): boolean =>
   read.length + write.length > 0 || endsLinks || hides;
 
-export const isHiding = (grants: readonly Grant[]): boolean => grants.length > 0 && !grants.some(admitsUsers);
+const isHiding = (grants: readonly Grant[]): boolean => grants.length > 0 && !grants.some(admitsUsers);
 
 /** Both spellings of a folder count as its own path. */
 export const isWithin = (path: string, folder: string): boolean => `${path}/`.startsWith(folderPrefix(folder));

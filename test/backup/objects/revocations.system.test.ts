@@ -35,6 +35,15 @@ async function sitesWithFile() {
   return sites;
 }
 
+it('a write share returns although its folder has lost its marker', async () => {
+  const { site, fresh } = await sitesWithFile();
+  await site.put('anna/box/dir/');
+  await share(site, 'dir', 'write=bert');
+  await site.delete('anna/box/dir/');
+  await fresh.restore(await site.backUp());
+  expect(await grantsAt(fresh, 'dir/file')).toBe('write=bert');
+});
+
 async function deleteBox(site: Site): Promise<void> {
   await site.delete('anna/box/dir/file');
   expect(await site.call('removeContainer', BOX)).toBeNull();

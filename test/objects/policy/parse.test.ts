@@ -110,7 +110,7 @@ describe('a condition', () => {
     ['StringLikeIfExists', 'aws:Referer', 'a*', ['ab', undefined], ['b']],
     ['IpAddress', 'aws:SourceIp', '192.0.2.0/24', ['192.0.2.9', '::ffff:192.0.2.9'], ['192.0.3.9', '', undefined]],
     ['IpAddress', 'aws:SourceIp', '::/0', ['2001:db8::1'], ['192.0.2.9', '::ffff:192.0.2.9']],
-    ['NotIpAddress', 'aws:SourceIp', ['192.0.2.1', '::1'], ['192.0.2.2', 'junk', undefined], ['192.0.2.1', '::1']],
+    ['NotIpAddress', 'aws:SourceIp', ['192.0.2.1', '::1'], ['192.0.2.2', undefined], ['192.0.2.1', '::1', 'junk']],
     ['Bool', 'aws:SecureTransport', false, ['false'], ['true', undefined]],
     ['Null', 's3:x-amz-acl', 'true', [undefined], ['private']],
   ])('%s on %s with %j', (operator, key, given, met, unmet) => {

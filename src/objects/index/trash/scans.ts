@@ -8,7 +8,7 @@ import { type ObjectKey, objectKey, objectsOf, placeOf, prefixEnd } from '../../
 import type { Subdirectory } from '../../core/listing.ts';
 import { isManifest } from '../../core/manifests.ts';
 import type { ObjectRecord } from '../../core/records.ts';
-import { hasSameState, numberOf, writtenAt } from '../../core/versions.ts';
+import { numberOf, writtenAt } from '../../core/versions.ts';
 import { candidateOf } from '../../lifecycle/rules.ts';
 import { objectOf } from '../../object-codec.ts';
 import { sharedPathOf } from '../../sharing/records.ts';
@@ -20,6 +20,7 @@ import type {
   TrashPage,
   TrashRange,
 } from '../../trash/calls.ts';
+import { hasSameState } from '../../trash/states.ts';
 import { historyKey, historyOf, oldVersionOf, VERSIONS, type VersionHistory, versionKey } from '../../version-codec.ts';
 import { lostShare, shareKeysOf } from './markers.ts';
 

@@ -10,8 +10,9 @@ import { ArchipelagoError, forEachBounded } from '../../../base/index.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { contentIdentity, type NamedNumber } from '../../core/moves.ts';
 import type { ObjectRecord } from '../../core/records.ts';
-import { hasSameState, numberOf, writtenAt } from '../../core/versions.ts';
+import { numberOf, writtenAt } from '../../core/versions.ts';
 import type { RestorableVersion, TrashPage, TrashRange } from '../../trash/calls.ts';
+import { hasSameState } from '../../trash/states.ts';
 import type { ObjectCore } from '../context.ts';
 import { scanVersions, versionsAfter, versionsOfName } from '../version-scans.ts';
 
