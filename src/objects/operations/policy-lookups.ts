@@ -1,12 +1,10 @@
 /** Finds the policy that applies to a request. */
-import { ArchipelagoError, BoundedMap } from '../../base/index.ts';
+import { BoundedMap } from '../../base/index.ts';
 import type { Resource } from '../auth/authorize.ts';
 import { readConfiguration } from '../buckets/configuration-cache.ts';
 import type { ObjectCalls, StatResult } from '../calls.ts';
 import type { Lookup } from '../policy/decision.ts';
-import { InvalidPolicy } from '../policy/document.ts';
-import { parsePolicy } from '../policy/parse.ts';
-import type { Policy } from '../policy/policy.ts';
+import { parseStoredPolicy } from '../policy/stored.ts';
 import { cacheKeyOf } from '../request-calls.ts';
 
 const MAX_REMEMBERED = 10_000;
@@ -18,17 +16,6 @@ export async function withPolicy(index: ObjectCalls, { account, container }: Res
   const place = { account, container: container ?? '' };
   const policy = await readConfiguration({ index }, place, found.container, 'policy', parseStoredPolicy);
   return (policy === null ? found : { ...found, policy }) as Lookup;
-}
-
-export function parseStoredPolicy(text: string): Policy {
-  try {
-    return parsePolicy(text);
-  } catch (error) {
-    if (!(error instanceof InvalidPolicy)) throw error;
-    throw new ArchipelagoError('corrupt', `a stored bucket policy is invalid: ${error.message}`, {
-      hint: 'an owner of the account must set it again, or delete it',
-    });
-  }
 }
 
 /**

@@ -6,7 +6,7 @@ import { FilesPage } from './browse/page.tsx';
 import { ImagesPage } from './images/page.tsx';
 import { managesAccount, receivesShares } from './rights.ts';
 import { SettingsPage } from './settings/page.tsx';
-import { SharedByMePage, SharedWithMePage } from './sharing/pages.tsx';
+import { SharedByMePage, SharedWithMePage } from './share-lists/pages.tsx';
 import { TrashPage } from './trash/page.tsx';
 
 interface PageEntry {

@@ -5,7 +5,7 @@ import { accountOf, containerOf } from '../../codec.ts';
 import { accountKey, containerKey, type ObjectKey, objectKey, shareKey } from '../../core/keys.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import { objectOf } from '../../object-codec.ts';
-import { parseStoredPolicy } from '../../operations/policy-lookups.ts';
+import { parseStoredPolicy } from '../../policy/stored.ts';
 import * as rule from '../../readers/arrivals.ts';
 import type { BucketAccess } from '../../readers/reader-list.ts';
 import { beforeDeletion } from '../../sharing/ended.ts';
@@ -16,9 +16,8 @@ import { describesHidden, isHidden } from '../../sharing/readers.ts';
 import { type ContainerName, sharedPathOf } from '../../sharing/records.ts';
 import { readConfiguration } from '../buckets/bucket-steps.ts';
 import type { Step } from '../step.ts';
-import { shareKeysOf } from '../trash/markers.ts';
 import { type FileTrace, fileOf, isOutdated } from './file-traces.ts';
-import { storePath } from './share-steps.ts';
+import { shareKeysOf, storePath } from './share-steps.ts';
 
 export interface Arrival {
   readonly key: ObjectKey;

@@ -105,7 +105,7 @@ function leavesInnerAccess(step: Step, key: ObjectKey, grants: readonly Grant[] 
   if (change.isPartOfRevocation) return false;
   const headers = ownerHeaders(step, key.account);
   const target = { name: key.name, find: (name: string) => readPath(step, { ...key, name }) };
-  if (grants !== undefined && !grants.some(admitsUsers)) step.need(keysAbove(key));
+  if (grants !== undefined && !grants.some(admitsUsers)) step.need(shareKeysOf(key));
   const endsLinks = change.link === '' && isFolderLink(target.find(key.name)?.link ?? '');
   const revocation = { ...rules.revocationByChange(target, grants, change, headers), endsLinks, hides: false };
   const matches = (entry: TableEntry) => {
@@ -148,7 +148,7 @@ export function endSharingOfObject(step: Step, clock: Clock, key: ObjectKey): vo
 export function endShare(step: Step, clock: Clock, key: ObjectKey): boolean {
   const before = readPath(step, key);
   if (before === null || !isEndable(before)) return false;
-  step.need(keysAbove(key));
+  step.need(shareKeysOf(key));
   const find = (name: string) => {
     const path = readPath(step, { ...key, name });
     return path && beforeDeletion(path);
@@ -199,10 +199,8 @@ export function indexGroups(step: Step, clock: Clock, account: string, before: H
       step.put(records.audienceEntry(member, place, { count: 1, modifiedAtMs: clock.wallMs() }));
 }
 
-const keysAbove = (key: ObjectKey) => pathsAbove(key.name).map((name) => shareKey({ ...key, name }));
-
 function sharedNameAt(step: Step, key: ObjectKey): rules.SharedName {
-  step.need(keysAbove(key));
+  step.need(shareKeysOf(key));
   return { name: key.name, find: (name) => readPath(step, { ...key, name }) };
 }
 
@@ -247,3 +245,7 @@ function markContainer(step: Step, { account, container }: ObjectKey, isShared: 
   const { hasShares: _, ...record } = stored;
   step.put(containerEntry(key, isShared ? { ...record, hasShares: true } : record));
 }
+
+/** Nearest first. */
+export const shareKeysOf = (key: ObjectKey): Uint8Array[] =>
+  pathsAbove(key.name).map((name) => shareKey({ ...key, name }));

@@ -1,16 +1,13 @@
-import { type ObjectKey, objectKey, shareKey } from '../../core/keys.ts';
+import { type ObjectKey, objectKey } from '../../core/keys.ts';
 import type { ContainerRecord, DeletionFields, ObjectRecord } from '../../core/records.ts';
 import { objectOf } from '../../object-codec.ts';
 import { beforeDeletion } from '../../sharing/ended.ts';
 import { admitsUsers } from '../../sharing/grants.ts';
-import { isFile, nearestShare, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import { isFile, nearestShare, type SharedPath } from '../../sharing/paths.ts';
 import { describeReaders, describesHidden, findNewReaders, type Location } from '../../sharing/readers.ts';
 import { sharedPathOf } from '../../sharing/records.ts';
+import { shareKeysOf } from '../sharing/share-steps.ts';
 import type { Step } from '../step.ts';
-
-/** Nearest first. */
-export const shareKeysOf = (key: ObjectKey): Uint8Array[] =>
-  pathsAbove(key.name).map((name) => shareKey({ ...key, name }));
 
 /** `covered` is the marker of a name that is deleted already. The newest marker thus describes the real deletion. */
 export function deletionFields(

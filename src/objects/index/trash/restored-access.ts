@@ -22,9 +22,9 @@ import { claimBucket } from '../buckets/bucket-steps.ts';
 import { accessAt, sourcesOfTrace } from '../sharing/arrivals.ts';
 import { isFileEntry } from '../sharing/emptied-folders.ts';
 import type { FileTrace } from '../sharing/file-traces.ts';
-import { storePath } from '../sharing/share-steps.ts';
+import { shareKeysOf, storePath } from '../sharing/share-steps.ts';
 import type { Step } from '../step.ts';
-import { locationIn, lostShare, shareKeysOf } from './markers.ts';
+import { locationIn, lostShare } from './markers.ts';
 
 /** What may return to one path. */
 interface Return {

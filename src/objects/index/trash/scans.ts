@@ -22,7 +22,8 @@ import type {
 } from '../../trash/calls.ts';
 import { hasSameState } from '../../trash/states.ts';
 import { historyKey, historyOf, oldVersionOf, VERSIONS, type VersionHistory, versionKey } from '../../version-codec.ts';
-import { lostShare, shareKeysOf } from './markers.ts';
+import { shareKeysOf } from '../sharing/share-steps.ts';
+import { lostShare } from './markers.ts';
 
 /** A deleted name has at least three. */
 export const PAGE_ENTRIES = 400;
