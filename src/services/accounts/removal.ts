@@ -72,7 +72,7 @@ export class AccountRemoval {
     const users = registry.usersOf(account);
     if (!isAccountOpen(users) && users.some(({ role }) => role === 'member')) {
       const message = `the suspension of ${account}:${name} closes the account, and a removal could open it again`;
-      const hint = `first remove its members, or add an admin with \`archipelago account create ${account} --user NAME\``;
+      const hint = `first remove its members, or add an admin: archipelago account create ${account} --user NAME`;
       throw new ArchipelagoError('conflict', message, { hint });
     }
     if (users.length > 1 && registry.table() !== null) await deleteTemporaryUrlKeys(this.index, account);

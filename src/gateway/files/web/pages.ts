@@ -2,8 +2,8 @@
 import type { ComponentType } from 'preact';
 import type { IconName } from '../../web/ui.ts';
 import { caller, isAdmin } from './api.ts';
+import { ImagesPage } from './browse/images.tsx';
 import { FilesPage } from './browse/page.tsx';
-import { ImagesPage } from './images/page.tsx';
 import { managesAccount, receivesShares } from './rights.ts';
 import { SettingsPage } from './settings/page.tsx';
 import { SharedByMePage, SharedWithMePage } from './share-lists/pages.tsx';

@@ -7,11 +7,11 @@ import { imageActions } from '../images/dialogs.tsx';
 import { ancestorsOf, type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { isReadOnly } from '../rights.ts';
 import { canShare, showShareDialog } from '../sharing/dialog.tsx';
+import type { Access } from '../sharing/place-access.ts';
 import { canRestoreMoment, showMomentDialog } from '../trash/moment.tsx';
 import { canListVersions, showVersionsDialog } from '../trash/versions.tsx';
 import { uploadNewVersion } from '../uploads/controls.tsx';
 import { refuseDuringUpload } from '../uploads/state.ts';
-import type { Access } from './access.ts';
 import { deleteEntries } from './delete.tsx';
 import { RenameDialog, TransferDialog } from './transfer-dialogs.tsx';
 

@@ -3,8 +3,8 @@ import { useLayoutEffect } from 'preact/hooks';
 import { toastError } from '../../../web/ui.ts';
 import { folderAt, markTarget } from '../drop-targets.ts';
 import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
+import type { Access } from '../sharing/place-access.ts';
 import { refuseDuringUpload } from '../uploads/state.ts';
-import type { Access } from './access.ts';
 import { planTransfer } from './transfer-dialogs.tsx';
 
 const DRAG_TYPE = 'application/x-archipelago-items';

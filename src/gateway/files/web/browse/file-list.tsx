@@ -23,7 +23,7 @@ import {
 } from '../../../web/ui.ts';
 import { BY_NAME, type Listing } from '../listing.ts';
 import { displayName, type Entry, hrefOf, keyOf, parentOf } from '../places.ts';
-import type { Access } from './access.ts';
+import type { Access } from '../sharing/place-access.ts';
 import { actionsOf, outermostOf, SelectionActions } from './actions.tsx';
 import { startDrag, useRowDrops } from './drag.ts';
 import { kindOf } from './kinds.ts';

@@ -9,9 +9,9 @@ import { ancestorsOf, displayName, hrefOf, keyOf, type Place, placeAt, SNAPSHOTS
 import { useResource } from '../resource.ts';
 import { canShare, showShareDialog } from '../sharing/dialog.tsx';
 import { labelText } from '../sharing/labels.ts';
+import { useAccess } from '../sharing/place-access.ts';
 import { FolderReaders } from '../sharing/readers.tsx';
 import { DropZone, UploadButtons } from '../uploads/controls.tsx';
-import { useAccess } from './access.ts';
 import { BucketActions, Buckets } from './buckets.tsx';
 import { NewFolderDialog } from './create.tsx';
 import { FileList } from './file-list.tsx';

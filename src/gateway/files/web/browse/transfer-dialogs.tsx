@@ -13,7 +13,7 @@ import { checkName, findFreeName, isTaken, refuseTaken, resolvePath, type Spelli
 import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts';
 import { managesAccount } from '../rights.ts';
 import { labelText } from '../sharing/labels.ts';
-import { useAccess } from './access.ts';
+import { useAccess } from '../sharing/place-access.ts';
 import { describeItems } from './tasks.tsx';
 import { listReplaceable, runTransfer, type Transfer } from './transfer.tsx';
 

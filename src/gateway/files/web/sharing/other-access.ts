@@ -57,10 +57,10 @@ export function describeDenials(list: ReaderList | null): string[] {
   const [denied = [], readers = []] = [list?.denied.filter(isBySharing), list?.readers.filter(isBySharing)];
   const isLimited = ({ limits = [] }: ListedReader) =>
     limits.some(({ kind }) => ['except', 'condition', 'names'].includes(kind));
-  const say = (verb: string, each: readonly ListedReader[]) =>
-    each.length === 0
-      ? []
-      : `The bucket policy ${verb} ${formatList([...new Set(each.map((reader) => describeReader(reader, labelText)))], MAX_NAMED)}.`;
+  const say = (verb: string, each: readonly ListedReader[]) => {
+    const names = new Set(each.map((reader) => describeReader(reader, labelText)));
+    return names.size === 0 ? [] : `The bucket policy ${verb} ${formatList([...names], MAX_NAMED)}.`;
+  };
   const isManifest = readers.some(({ limits }) => limits?.some(({ kind }) => kind === 'segments'));
   return [
     say('blocks', denied),

@@ -4,9 +4,9 @@ import { Container, type RemoteObject } from '../../../../object-client/containe
 import { formatBytes, plural } from '../../../web/format.ts';
 import { Button, type Column, closeDialog, Dialog, Name, Notice, showDialog, Table, Time } from '../../../web/ui.ts';
 import { client } from '../api.ts';
-import { useAccess } from '../browse/access.ts';
 import { parentOf } from '../places.ts';
 import { useResource } from '../resource.ts';
+import { useAccess } from '../sharing/place-access.ts';
 import type { Decision, Upload, UploadQueue } from './queue.ts';
 
 /** The list has no pages, on which files could be selected out of sight. Further conflicts wait in the panel. */

@@ -17,17 +17,17 @@ import {
   Time,
 } from '../../../web/ui.ts';
 import { client } from '../api.ts';
-import { type Access, useAccess } from '../browse/access.ts';
-import { actionsOf } from '../browse/actions.tsx';
 import { ensureBucket } from '../buckets.ts';
+import { imageActions } from '../images/dialogs.tsx';
+import { IMAGES } from '../images/origins.ts';
 import { listEntries } from '../listing.ts';
 import { displayName, type Entry, hrefOf, keyOf, type Place, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
 import { isReadOnly } from '../rights.ts';
+import { type Access, useAccess } from '../sharing/place-access.ts';
 import { FolderReaders } from '../sharing/readers.tsx';
 import { DropZone, UploadButton } from '../uploads/controls.tsx';
-import { imageActions } from './dialogs.tsx';
-import { IMAGES } from './origins.ts';
+import { actionsOf } from './actions.tsx';
 
 const NEWEST_FIRST = { key: 'modified', isDescending: true };
 /** Snapshots appear without an action in the page. */

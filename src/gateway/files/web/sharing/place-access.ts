@@ -6,7 +6,7 @@ import { ignoreRefusal } from '../errors.ts';
 import { keyOf, type Place, SNAPSHOTS } from '../places.ts';
 import { useResource } from '../resource.ts';
 import { isReadOnly } from '../rights.ts';
-import { readShares, type Shares, sharesAbove } from '../sharing/audience.ts';
+import { readShares, type Shares, sharesAbove } from './audience.ts';
 
 const PARALLEL_BUCKETS = 4;
 
