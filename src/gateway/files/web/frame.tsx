@@ -3,11 +3,11 @@ import { path } from '../../web/router.ts';
 import { Shell } from '../../web/shell.tsx';
 import { Button, Card, Empty, Notice, Page } from '../../web/ui.ts';
 import { caller, isAdmin, isRetrying } from './api.ts';
-import { Tasks } from './browse/tasks.tsx';
 import { PAGES } from './pages.ts';
 import { Quota } from './quota.tsx';
 import { signOut } from './session.ts';
 import { labelOf } from './sharing/labels.ts';
+import { Tasks } from './tasks.tsx';
 import { UploadPanel } from './uploads/panel.tsx';
 
 export function Frame() {

@@ -10,7 +10,7 @@ import { checkName, refuseTaken } from '../names.ts';
 import { hrefOf, type Place } from '../places.ts';
 import { notifyChange } from '../resource.ts';
 import { withConsent } from '../sharing/readers.tsx';
-import { describeItems } from './tasks.tsx';
+import { describeItems } from '../tasks.tsx';
 
 export function NewBucketDialog({ account }: { account: string }) {
   // After a failure, the same name continues instead of being refused as taken.

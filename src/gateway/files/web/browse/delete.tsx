@@ -13,9 +13,9 @@ import { type Entry, locationOf, type Place } from '../places.ts';
 import { readShares, sharesAbove } from '../sharing/audience.ts';
 import { reportEndedLinks } from '../sharing/folder-links.ts';
 import { labelText } from '../sharing/labels.ts';
+import { describeItems, runTask } from '../tasks.tsx';
 import { undoDeletions } from '../trash/actions.tsx';
 import type { DeletedItem } from '../trash/contents.ts';
-import { describeItems, runTask } from './tasks.tsx';
 
 const PARALLEL_REQUESTS = 6;
 

@@ -8,8 +8,8 @@ import { Button, closeDialog, Dialog, Empty, Loaded, Notice } from '../../../web
 import { client } from '../api.ts';
 import { downloadFile, mediaUrl, pdfUrl } from '../downloads.ts';
 import { displayName, type Entry, keyOf } from '../places.ts';
+import { describeItems } from '../tasks.tsx';
 import { kindOf } from './kinds.ts';
-import { describeItems } from './tasks.tsx';
 
 const MAX_TEXT_BYTES = 256 << 10;
 const MAX_PICTURE_BYTES = 64 << 20;

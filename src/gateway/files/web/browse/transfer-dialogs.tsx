@@ -14,7 +14,7 @@ import { baseName, type Entry, keyOf, type Place, parentOf } from '../places.ts'
 import { managesAccount } from '../rights.ts';
 import { labelText } from '../sharing/labels.ts';
 import { useAccess } from '../sharing/place-access.ts';
-import { describeItems } from './tasks.tsx';
+import { describeItems } from '../tasks.tsx';
 import { listReplaceable, runTransfer, type Transfer } from './transfer.tsx';
 
 const PARALLEL_CHECKS = 4;

@@ -15,7 +15,7 @@ import type { Place } from '../places.ts';
 import { reportEndedLinks } from '../sharing/folder-links.ts';
 import { labelText } from '../sharing/labels.ts';
 import { askAboutReaders } from '../sharing/readers.tsx';
-import { describeItems, runTask } from './tasks.tsx';
+import { describeItems, runTask } from '../tasks.tsx';
 import { explainFailure, refuseTwins } from './transfer-problems.ts';
 
 export interface Transfer {

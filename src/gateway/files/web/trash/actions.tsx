@@ -19,12 +19,12 @@ import {
   toast,
 } from '../../../web/ui.ts';
 import { client } from '../api.ts';
-import { runTask } from '../browse/tasks.tsx';
 import { ignoreRefusal } from '../errors.ts';
 import { findFreeName, resolvePath, type Spellings } from '../names.ts';
 import { type Entry, hrefOf, type Place, parentOf } from '../places.ts';
 import { notifyChange } from '../resource.ts';
 import { managesAccount } from '../rights.ts';
+import { runTask } from '../tasks.tsx';
 import { FileConflicts, restoresBesideFile } from './conflicts.ts';
 import { type DeletedItem, describeSkip, nameOf, originOf, pathOf, trashOf } from './contents.ts';
 import { describePresentReaders } from './present-readers.ts';

@@ -1,11 +1,11 @@
 /** Moves, copies and deletions in progress. The tab performs them, so it asks before it is closed. */
 import { type Signal, signal } from '@preact/signals';
-import type { Session } from '../../../../object-client/protocol.ts';
-import { formatCount, plainText, plural } from '../../../web/format.ts';
-import { Button, Meter } from '../../../web/ui.ts';
-import { client } from '../api.ts';
-import { displayName, type Place } from '../places.ts';
-import { notifyChange } from '../resource.ts';
+import type { Session } from '../../../object-client/protocol.ts';
+import { formatCount, plainText, plural } from '../../web/format.ts';
+import { Button, Meter } from '../../web/ui.ts';
+import { client } from './api.ts';
+import { displayName, type Place } from './places.ts';
+import { notifyChange } from './resource.ts';
 
 interface Task {
   readonly label: string;
