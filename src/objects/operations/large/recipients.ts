@@ -35,11 +35,20 @@ export async function withSegmentRights<Result>(
 
 async function writerFor(reader: Reader, manifest: ObjectRecord, container: string): Promise<Reader | null> {
   const { core, principal, resource } = reader;
-  const isRecipient = allows(baseVerdictOf(reader, 'read')) && !allows(baseVerdictOf(withoutShares(reader), 'read'));
-  if (!isRecipient || container !== segmentBucketOf(resource.container)) return null;
+  if (!isRecipient(reader) || container !== segmentBucketOf(resource.container)) return null;
   if (!hasUserRights(manifest) || confinedBucket(principal.identity) !== null) return null;
   // A policy of the segments may deny this very reader.
   if (hasPolicy(await core.index.look({ account: resource.account, container, name: null }))) return null;
   const identity = await findWriter(core, manifest);
   return identity && { ...reader, principal: { ...principal, identity } };
+}
+
+/** Whether a share admits the reader. An ACL that does so too must not take the segments away. */
+function isRecipient(reader: Reader): boolean {
+  const { found } = reader;
+  const withoutAcls = {
+    ...reader,
+    found: { ...found, container: found.container && { ...found.container, headers: {} } },
+  };
+  return allows(baseVerdictOf(withoutAcls, 'read')) && !allows(baseVerdictOf(withoutShares(withoutAcls), 'read'));
 }
