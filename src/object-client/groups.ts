@@ -111,3 +111,8 @@ export const keyOfGrantee = (grantee: string): string =>
 export function withGrantees(list: readonly string[], added: readonly string[]): string[] {
   return [...new Map([...list, ...added].map((each) => [keyOfGrantee(each), each])).values()];
 }
+
+function withoutGrantees(list: readonly string[], removed: readonly string[]): string[] {
+  const keys = new Set(removed.map(keyOfGrantee));
+  return list.filter((each) => !keys.has(keyOfGrantee(each)));
+}
