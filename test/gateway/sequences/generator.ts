@@ -40,6 +40,16 @@ const WEIGHTS: Partial<Record<Kind, number>> = {
   ...{ share: 7, link: 3, revoke: 5, hide: 4, unhide: 1, restore: 5, 'restore-version': 2, 'restore-time': 3 },
 };
 
+/** The operations that often follow another one, near the same place. */
+const SEQUELS: Partial<Record<Kind, readonly Kind[]>> = {
+  delete: ['move', 'move', 'share', 'link', 'hide', 'upload'],
+  share: ['share', 'share', 'hide', 'restore'],
+  link: ['restore'],
+  hide: ['copy', 'move', 'restore'],
+  acl: ['remove-user'],
+  'remove-user': ['create-user'],
+};
+
 export class Generator {
   private readonly prng: Prng;
   private readonly kinds: Kind[];
@@ -47,6 +57,8 @@ export class Generator {
   private departures: readonly Departure[] = [];
   /** The path of a recent step. Faults need several steps near one place. */
   private focus = BOX;
+  private previous: Operation = { kind: 'reset' };
+  private isSequel = false;
 
   constructor(seed: number) {
     this.prng = new Prng(seed);
@@ -59,9 +71,13 @@ export class Generator {
     const first = FIRST_FILES[id - 1];
     if (first) return { id, by: ADMIN, via: 's3', kind: 'upload', path: first, content: `content${id}` };
     for (;;) {
-      const operation = this.draw(id <= FIRST_FILES.length + 2 ? 'share' : this.pick(this.kinds), id);
+      const sequels = SEQUELS[this.previous.kind] ?? [];
+      this.isSequel = sequels.length > 0 && this.prng.chance(0.5);
+      const kind = this.pick(this.isSequel ? sequels : this.kinds);
+      const operation = this.draw(id <= FIRST_FILES.length + 2 ? 'share' : kind, id);
       if (operation === null || Object.values(operation).includes(undefined)) continue;
       if ('path' in operation && operation.path !== bucketOf(operation.path)) this.focus = operation.path;
+      this.previous = operation;
       return { id, by: this.userFor(operation), via: this.clientFor(operation), ...operation };
     }
   }
@@ -104,12 +120,13 @@ export class Generator {
     const folders = [...this.view.folders].filter((each) => each !== bucketOf(each));
     const items = [...this.view.files.keys(), ...folders, ...folders].filter((each) => !contains(INBOX, each));
     const near = items.filter((each) => contains(each, this.focus) || contains(this.focus, each));
-    if (near.length > 0 && this.prng.chance(0.5)) return this.pick(near);
+    if (near.length > 0 && (this.isSequel || this.prng.chance(0.3))) return this.pick(near);
     return this.pick([...items, ...items.filter((each) => contains(BOX, each))]);
   }
 
   private transfer(id: number, from: string | undefined): { from: string; to: string } | null {
     if (from === undefined) return null;
+    if (isFolder(from) && this.prng.chance(this.isSequel ? 0.7 : 0.1)) return { from, to: `${parentOf(from)}r${id}/` };
     const folder = this.prng.chance(0.05) ? INBOX : this.pick([parentOf(from), this.folder(), this.folder()]);
     const names = isFolder(from)
       ? [...FOLDERS, `r${id}/`, '']
@@ -158,6 +175,8 @@ export class Generator {
           .flatMap((path) => view.entriesAt(path))
           .filter((each) => each !== '.none');
         const who = this.pick([...GRANTEES, ...known, ...(view.group.length > 0 ? [GROUP, GROUP, GROUP] : [])]);
+        const isRepeated = this.isSequel && this.previous.kind === 'share' && this.prng.chance(0.6);
+        if (isRepeated) return { ...(this.previous as Operation<'share'>), path: this.item() };
         const right = this.pick(['read', 'read', 'write'] as const);
         return { kind, path: this.item(), who: this.prng.chance(0.04) ? '*' : who, right };
       }

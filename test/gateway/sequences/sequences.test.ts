@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { MISTAKES } from './mistakes.ts';
 import { checkSeed } from './sequence.ts';
 
-it.each([1, 2])('sequence %i exposes and destroys no file by surprise', async (seed) => {
+it.each([0, 14])('sequence %i exposes and destroys no file by surprise', async (seed) => {
   await checkSeed(seed, 30);
 });
 

@@ -103,6 +103,12 @@ export class View {
     return this.audiences.get(path)!;
   }
 
+  /** Includes the readers of a large object's name who lack only its segments. */
+  async grantedReadersOf(path: string): Promise<readonly string[]> {
+    const { readers, hasSegments } = this.files.get(path)!;
+    return hasSegments ? [...readers, ...(await this.audienceOf(path))] : readers;
+  }
+
   /** A file is hidden if its share admits no other account, or excludes a reader of a folder above. */
   async isHidden(path: string): Promise<boolean> {
     const share = this.nearestShare(path);

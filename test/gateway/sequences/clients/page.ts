@@ -43,7 +43,7 @@ async function upload({ kind, by, path, content }: Step<'upload' | 'upload-besid
   const sources = await planUploads(session, folder, [{ path: name, bytes: file.size, open: async () => file }]);
   await changes.refuseNewReaders(session, folder, [name]);
   const idle = Promise.withResolvers<void>();
-  const hash = (each: File) => digestFile({ file: each, withMd5: true, readsTwice: false }, () => {});
+  const hash = (each: File) => digestFile({ file: each, readsTwice: false }, () => {});
   const queue = new UploadQueue({ session, send: session.send, hash, pause: async () => {} }, () =>
     queueMicrotask(() => {
       for (const each of [...queue.byState.conflict])

@@ -1,5 +1,5 @@
 /** The files that have left their names: who may read each again after a restore, and what the trash has promised. */
-import { BOX, contains, isFolder, targetOf } from '../paths.ts';
+import { BOX, contains, foldersAbove, isFolder, targetOf } from '../paths.ts';
 import { GROUP, STRANGER } from '../steps.ts';
 import type { Access, Grant } from './grants.ts';
 import { departuresOf, folderRenameOf, renameOf, type Transition } from './transition.ts';
@@ -22,6 +22,8 @@ export interface Departure {
   isPromised: boolean;
   /** No other file's history competes for its last name, so a restore must return it there. */
   isUnambiguous: boolean;
+  /** The folders above it that have ceased to exist since. */
+  readonly lostFolders: string[];
   /** The id of the last step that has changed its name. */
   changedBy: number;
 }
@@ -43,17 +45,25 @@ export class History {
       );
       if (step.kind.startsWith('restore') && hasReturned) departure.isUnambiguous = false;
     }
-    for (const [path, { content, readers }] of departuresOf(transition)) {
+    for (const [path, { content }] of departuresOf(transition)) {
+      const readers = await before.grantedReadersOf(path);
       const cause = renameOf(transition, path) ? 'moved' : after.files.has(path) ? 'replaced' : 'deleted';
-      if (cause === 'deleted') for (const each of this.departures) each.isGone ||= nameOf(each) === path;
+      for (const earlier of cause === 'deleted' ? this.departures.filter((each) => nameOf(each) === path) : []) {
+        // The versions of a file have its readers.
+        if (earlier.cause === 'replaced' && !(earlier.isGone && earlier.isHidden))
+          for (const reader of readers) earlier.readers.add(reader);
+        earlier.isGone = true;
+      }
       this.departures.push({
         ...{ id: step.id, cause, content, names: [path], formerReaders: readers, readers: new Set(readers) },
         ...{ entries: before.entriesAt(before.nearestShare(path)), isHidden: await before.isHidden(path) },
         ...{ isGone: cause === 'deleted', isPromised: cause !== 'moved' && contains(BOX, path) },
-        ...{ isUnambiguous: true, changedBy: step.id },
+        ...{ isUnambiguous: true, lostFolders: [], changedBy: step.id },
       });
     }
     if (step.kind === 'move' || step.kind === 'sync') this.followMove(transition);
+    for (const each of this.departures)
+      each.lostFolders.push(...foldersAbove(nameOf(each)).filter((folder) => !after.folders.has(folder)));
   }
 
   private followMove(transition: Transition): void {
@@ -74,10 +84,23 @@ export class History {
       const moved = isFileMoved ? renameOf(transition, name) : null;
       const next = folderRename && contains(step.from, name) ? targetOf(folderRename, name) : moved;
       if (next === null) continue;
+      // The files of an earlier folder of this name are not those of the renamed one.
+      if (departure.lostFolders.some((folder) => contains(folder, step.from))) departure.isUnambiguous = false;
+      // A deleted file stays behind if its new name has a file, or the policy would give it a reader there.
+      if (isOpenedByPolicy(transition, name, next) || (departure.isGone && transition.after.files.has(next))) {
+        departure.isUnambiguous = false;
+        if (moved === null) continue;
+      }
       departure.names.push(next);
       departure.changedBy = step.id;
     }
   }
+}
+
+function isOpenedByPolicy({ before }: Transition, from: string, to: string): boolean {
+  const policy = before.policies.get(BOX);
+  const [covered, other] = policy?.effect === 'Allow' ? [to, from] : [from, to];
+  return policy !== undefined && contains(policy.path, covered) && !contains(policy.path, other);
 }
 
 /** A share gives a deleted file back to a former reader, but to no other. */

@@ -13,7 +13,7 @@ export async function checkNewReaders(transition: Transition, grants: readonly G
     const covering = grants.filter((grant) => grant.covers(path));
     const allowed = covering.flatMap((grant) => grant.readers);
     const isKept = old?.content === content;
-    if (isKept) allowed.push(...old.readers);
+    if (isKept) allowed.push(...(await before.grantedReadersOf(path)));
     const isArrival = !isKept || isTarget(transition, path);
     if (isArrival) allowed.push(step.by, ...(await readersOnArrival(transition, path, content, history)));
     // What anonymous clients can read has no reader left to gain by a copy.
@@ -65,7 +65,8 @@ function isTarget({ step, before, after }: Transition, path: string): boolean {
 /** Returns the readers that a content may have under a new name. */
 async function readersOnArrival({ step, before }: Transition, path: string, content: string, history: History) {
   const copies = [...before.files].filter(([, file]) => file.content === content);
-  const readers = copies.flatMap(([, file]) => file.readers);
+  const readers: string[] = [];
+  for (const [name] of copies) readers.push(...(await before.grantedReadersOf(name)));
   switch (step.kind) {
     case 'upload':
     case 'upload-large':
