@@ -4,7 +4,7 @@ import type { Violation } from './steps.ts';
 interface Mistake {
   readonly name: string;
   readonly property: Violation['property'];
-  /** A seed that exposes it. */
+  /** The first seed that the search tries. */
   readonly seed: number;
   readonly file: string;
   readonly from: string;
@@ -15,7 +15,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'copy-exposes-hidden-file',
     property: 'reader',
-    seed: 0,
+    seed: 6,
     file: 'src/objects/readers/arrivals.ts',
     from: 'return isHidden(access) ? [{ access }] : [];',
     to: 'return [];',
@@ -63,7 +63,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'trash-shows-as-versioning',
     property: 'trash',
-    seed: 0,
+    seed: 1,
     file: 'src/objects/trash/versioning-status.ts',
     from: "record.headers[REQUESTED_HEADER] === 'true'",
     to: 'true',
@@ -71,7 +71,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'trash-stays-at-old-folder',
     property: 'trash',
-    seed: 0,
+    seed: 6,
     file: 'src/objects/index/trash/relocations.ts',
     from: 'const moves = targets.map(',
     to: 'const moves = targets.slice(1).map(',
