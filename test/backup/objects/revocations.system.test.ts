@@ -7,7 +7,7 @@ import { keyOf, type Site, twoSites } from './site.ts';
 
 const BOX = { account: 'anna', container: 'box' };
 const share = (site: Site, name: string, grants: string) =>
-  site.call('changeSharing', { ...BOX, name, conditions: {}, grants: parseGrants(grants) });
+  site.call('changeSharing', { ...BOX, name, conditions: {}, grants: parseGrants(grants), allowsExposure: true });
 const publish = (site: Site, name: string, link: string) =>
   site.call('changeSharing', { ...BOX, name, conditions: {}, link });
 const statement = (Effect: string, ...AWS: string[]) => ({

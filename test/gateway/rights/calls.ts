@@ -155,7 +155,7 @@ const SWIFT_CALLS: Call[] = [
   ...['key', 'static', 'dynamic', 'public'].map((name): Call => [`POST ${FOLDER}/${name}`, NOTE]),
   [`POST ${FOLDER}/public`, { 'x-object-manifest': 'drop/plain' }],
   ...['public', 'listed-name'].map((name): Call => [`POST ${FOLDER}/${name}?update`, { 'x-object-public': 'false' }]),
-  [`COPY ${FOLDER}/key`, { destination: 'drop/new', 'x-fresh-metadata': 'true' }],
+  [`COPY ${FOLDER}/key`, { destination: 'drop/new', 'x-fresh-metadata': 'true', 'x-remove-delete-at': 'true' }],
   [`COPY ${FOLDER}/key`, { destination: 'bucket/d/new', 'x-keep-policy': 'true' }],
   [`MOVE ${FOLDER}/listed-name`, { destination: NEW, 'x-keep-access': 'true', 'x-allow-exposure': 'true' }],
   [`POST ${SWIFT}/bucket?move=begin`, {}, '{"from":"d/shared","to":"d/moved"}'],

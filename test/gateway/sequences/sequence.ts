@@ -57,7 +57,7 @@ async function run(length: number, next: (index: number, view: View, oracle: Ora
 }
 
 /** Removes runs of steps, and then single ones, for as long as the same property fails. */
-export async function shrink(failed: Run): Promise<Run> {
+async function shrink(failed: Run): Promise<Run> {
   let shortest = failed;
   for (let size = Math.ceil(failed.steps.length / 4); size > 0; ) {
     const length = shortest.steps.length;

@@ -84,7 +84,7 @@ requireTools(['unzip', 'python3'])('ZIP downloads', () => {
     const bob = await addUser('other:bob');
     for (const name of ['d/open', 'd/hidden/secret', 'private']) await put(name);
     await share('d/', 'read=other');
-    await share('d/hidden/', 'read=third');
+    await share('d/hidden/', 'read=.none');
     expect((await unpack(await fetch((await ticket({ folder: '' }, bob)).url))).files).toEqual({ 'd/open': 'd/open' });
     const names = ['d/open', 'd/', 'private', ...[...'xyz'].map((letter) => letter.repeat(1000))];
     const { url, form } = await ticket({ folder: '', names }, bob);

@@ -13,7 +13,7 @@ import { ADMIN, Refusal, Violation } from '../steps.ts';
 import type { Client } from './client.ts';
 
 /** Returns the command's JSON result. Calls must not overlap. */
-export async function runCommand<Result>(site: Site, user: string, ...args: string[]): Promise<Result> {
+async function runCommand<Result>(site: Site, user: string, ...args: string[]): Promise<Result> {
   const environment = await site.environmentOf(user);
   const clock: Clock = {
     nowMs: () => systemClock.nowMs(),
