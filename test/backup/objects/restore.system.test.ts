@@ -20,7 +20,13 @@ const setPolicy = (site: Site, ...statements: object[]) =>
 const statementsIn = async (site: Site, container = 'box') =>
   JSON.parse((await site.call('configuration', { ...BOX, container, kind: 'policy' }))!.text).Statement;
 const share = (site: Site, path: string, grants: string, link?: string) =>
-  site.call('changeSharing', { ...keyOf(path), conditions: {}, grants: parseGrants(grants), ...(link && { link }) });
+  site.call('changeSharing', {
+    ...keyOf(path),
+    conditions: {},
+    grants: parseGrants(grants),
+    allowsExposure: true,
+    ...(link && { link }),
+  });
 
 async function sharedSites(isEncrypted = true) {
   const headers = { 'x-container-read': 'bert,anna:kid', 'x-container-meta-temp-url-key': 'hush1' };
