@@ -1,12 +1,13 @@
 /** What a restore does to folder links, expiry times, and the links of an account that was reset. */
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { Step } from '../../../src/objects/index/step.ts';
+import { expect, it } from 'vitest';
 import { parseGrants, type SharingChange } from '../../../src/objects/index.ts';
 import { keyOf, type Site, twoSites } from './site.ts';
 
 const bucket = { name: 'box' };
+/** Changes only this path, as the gateway does in each step of a revocation. */
+const ONE_PATH = { conditions: {}, isPartOfRevocation: true, allowsExposure: true } as const;
 const change = (site: Site, name: string, sharing: SharingChange) =>
-  site.call('changeSharing', { ...keyOf(`anna/box/${name}`), conditions: {}, ...sharing });
+  site.call('changeSharing', { ...keyOf(`anna/box/${name}`), ...ONE_PATH, ...sharing });
 
 async function linkedSites() {
   const { site, fresh } = await twoSites({ headers: { 'x-container-meta-temp-url-key': 'hush1' } }, true);
@@ -32,7 +33,7 @@ it('omits the access that a deletion has ended, which the check of the index acc
   await site.put('anna/box/dir/file');
   await change(site, 'dir/', { link: 'hush.folder', grants: parseGrants('read=anna:carl') });
   await site.delete('anna/box/dir/file');
-  expect(await site.call('endShares', keyOf('anna/box/dir/'))).toBe(1);
+  expect((await site.look('anna/box/dir/file')).container?.hasShares).toBe(true);
   expect((await site.check()).problems).toEqual([]);
   await fresh.restore(await site.backUp());
   expect((await fresh.look('anna/box/dir/file')).container).toMatchObject({ versioning: 'enabled' });
@@ -89,8 +90,6 @@ it('does not give the link of a deleted folder to a new folder of that name', as
 });
 
 it('does not give the share of a deleted folder to a new folder of that name', async () => {
-  const level = vi.spyOn(Step.prototype, 'supports').mockReturnValue(true);
-  onTestFinished(() => level.mockRestore());
   const { site } = await twoSites({}, false);
   await site.put('anna/box/dir/file');
   await change(site, 'dir/', { grants: parseGrants('read=anna:carl') });

@@ -31,7 +31,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'restore-ignores-new-readers',
     property: 'reader',
-    seed: 0,
+    seed: 3,
     file: 'src/objects/index/trash/restored-access.ts',
     from: 'if (exposedBy !== null && !terms.mayExpose) return { exposedBy };',
     to: '',
@@ -39,7 +39,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'new-user-inherits-acls',
     property: 'reader',
-    seed: 0,
+    seed: 4,
     file: 'src/services/accounts/shares.ts',
     from: 'if (!keepsRules) await this.revokeRules(account, user);',
     to: '',
@@ -91,5 +91,29 @@ export const MISTAKES: readonly Mistake[] = [
     file: 'src/objects/readers/reader-list.ts',
     from: 'isPublic: attributes?.isPublic === true',
     to: 'isPublic: false',
+  },
+  {
+    name: 'revocation-opens-folder',
+    property: 'reader',
+    seed: 0,
+    file: 'src/objects/sharing/revocation.ts',
+    from: 'return isHiding(before) ? before : [NO_GRANT];',
+    to: 'return grants;',
+  },
+  {
+    name: 'answer-omits-folder-links',
+    property: 'answer',
+    seed: 0,
+    file: 'src/objects/readers/reader-list.ts',
+    from: ', ...linkedFoldersOf(name, find)]',
+    to: ']',
+  },
+  {
+    name: 'segments-skip-the-trash',
+    property: 'trash',
+    seed: 5,
+    file: 'src/objects/index/trash/retentions.ts',
+    from: 'if (keptMs(step, place) >= wantedMs) return;',
+    to: 'return;',
   },
 ];
