@@ -1,7 +1,7 @@
 /** Responses to GET and HEAD of an object: preconditions, and the whole content or one or more ranges. */
 import { randomBytes } from 'node:crypto';
 import { type ByteRange, evaluateConditions, type StoredObject } from '../../objects/index.ts';
-import { conditionsOf, firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
+import { conditionsOf, type HttpRequest, type HttpResponse, isFromRclone } from '../object-http/exchange.ts';
 import { contentRange, requestedRanges } from '../object-http/ranges.ts';
 import { timestamp } from './responses.ts';
 
@@ -80,8 +80,8 @@ function multipartBody(
  * shows such an object as an ordinary one without a checksum. Its GET needs the flag, or it would expect an MD5.
  */
 export function adaptToRclone(request: HttpRequest, object: StoredObject, headers: HttpResponse['headers']) {
-  const isRclone = firstHeader(request.headers, 'user-agent')?.startsWith('rclone/');
-  if (!isRclone || request.method !== 'HEAD' || object.hasMd5 || object.large !== undefined) return headers;
+  if (!isFromRclone(request) || request.method !== 'HEAD' || object.hasMd5 || object.large !== undefined)
+    return headers;
   const { etag: _etag, 'x-static-large-object': _flag, ...others } = headers;
   return others;
 }

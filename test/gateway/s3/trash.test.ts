@@ -10,7 +10,16 @@ async function start() {
   const trash = async (query = '') =>
     JSON.parse(String((await viaSwift({ method: query ? 'POST' : 'GET', path: `demo/bucket?trash=${query}` })).body));
   await trash('set&retention=60');
-  return { anna, trash };
+  return { anna, trash, viaSwift };
+}
+
+function sentBy(agent: string, command) {
+  const setAgent = (next) => (args) => {
+    args.request.headers['user-agent'] = agent;
+    return next(args);
+  };
+  command.middlewareStack.add(setAgent, { step: 'finalizeRequest' });
+  return command;
 }
 
 it('keeps the retention and the lifecycle rules apart, and versioning enabled', async () => {
@@ -32,17 +41,8 @@ it('keeps the retention and the lifecycle rules apart, and versioning enabled', 
 
 it('reports versioning only if a client has asked for it, and never to rclone, which would purge it', async () => {
   const { anna, trash } = await start();
-  const statusFor = async (agent: string) => {
-    const command = new s3.GetBucketVersioningCommand({ Bucket });
-    command.middlewareStack.add(
-      (next) => (args) => {
-        (args.request as { headers: Record<string, string> }).headers['user-agent'] = agent;
-        return next(args);
-      },
-      { step: 'finalizeRequest' },
-    );
-    return (await anna.send(command)).Status;
-  };
+  const statusFor = async (agent: string) =>
+    (await anna.send(sentBy(agent, new s3.GetBucketVersioningCommand({ Bucket })))).Status;
   const statuses = async () => [await statusFor('terraform'), await statusFor('rclone/v1.60.1')];
   expect(await statuses()).toEqual([undefined, undefined]);
   await trash('set&retention=off');
@@ -55,6 +55,21 @@ it('reports versioning only if a client has asked for it, and never to rclone, w
     await anna.send(new s3.PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status } }));
     expect(await statuses()).toEqual([Status, Status]);
   }
+});
+
+it('deletes the marker that `rclone purge` names with two slashes, which ends the share, and nothing else', async () => {
+  const { anna, viaSwift } = await start();
+  await viaSwift({ method: 'POST', path: 'demo/bucket/inbox?update', headers: { 'x-object-sharing': 'write=other' } });
+  const objects = { 'both/': '', 'both//': '', 'data/': 'content', 'kept/': '' };
+  for (const [Key, Body] of Object.entries(objects)) await anna.send(new s3.PutObjectCommand({ Bucket, Key, Body }));
+  const remove = (agent: string, Key: string) => anna.send(sentBy(agent, new s3.DeleteObjectCommand({ Bucket, Key })));
+  const upload = async () => (await viaSwift({ method: 'PUT', path: 'demo/bucket/inbox/a', body: '1' }, 'bob')).status;
+  expect(await upload()).toBe(201);
+  await remove('aws-cli/2.36', 'kept//');
+  for (const Key of ['both//', 'data//', 'inbox//', 'inbox/a']) await remove('rclone/v1.73.3', Key);
+  const { Contents } = await anna.send(new s3.ListObjectsV2Command({ Bucket }));
+  expect(Contents.map(({ Key }) => Key)).toEqual(['both/', 'data/', 'kept/']);
+  expect(await upload()).toBe(403);
 });
 
 it('restores a multipart object with its ETag, parts, tags and version id', async () => {

@@ -1,6 +1,6 @@
 /** The operations on a bucket itself, and ListBuckets. */
 import * as core from '../../../objects/index.ts';
-import { firstHeader, type HttpResponse } from '../../object-http/exchange.ts';
+import { type HttpResponse, isFromRclone } from '../../object-http/exchange.ts';
 import { escapeXml } from '../../object-http/xml.ts';
 import { S3Error } from '../errors.ts';
 import { bucketRoutes, empty, type Route, type S3Request } from '../request.ts';
@@ -102,10 +102,9 @@ export function recordOf(context: core.ContainerContext): core.ContainerRecord |
 }
 
 /** `rclone purge` deletes all versions if it gets a status, so no bucket with a trash shows one to rclone. */
-function versioningStatus(record: core.ContainerRecord | null, { headers }: S3Request): string | undefined {
+function versioningStatus(record: core.ContainerRecord | null, request: S3Request): string | undefined {
   if (record?.versioning === undefined || !core.isVersioningRequested(record)) return undefined;
-  const isRclone = firstHeader(headers, 'user-agent')?.startsWith('rclone/');
-  return isRclone && core.servesTrash(record) ? undefined : VERSIONING_STATUS[record.versioning];
+  return isFromRclone(request) && core.servesTrash(record) ? undefined : VERSIONING_STATUS[record.versioning];
 }
 
 async function listBuckets({ query }: S3Request, context: core.RequestContext): Promise<HttpResponse> {
