@@ -84,7 +84,8 @@ async function upload(request: SwiftRequest, context: core.ObjectContext): Promi
     const respond = (committed: core.Committed) => created(committed, { etag: `"${committed.etag}"` });
     return uploadManifest(request, context, { ...fields, etag }, respond);
   }
-  if (headers['x-static-large-object'] !== undefined)
+  // rclone copies a static large object as a dynamic one, and repeats the headers of the source.
+  if (headers['x-static-large-object'] !== undefined && !headers['x-object-manifest'])
     return text(400, 'X-Static-Large-Object is reserved. Upload a manifest with ?multipart-manifest=put.');
   const manifest = headers['x-object-manifest'] && (await core.manifestHeaders(context, fields.headers));
   return created(

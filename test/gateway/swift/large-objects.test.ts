@@ -59,6 +59,14 @@ beforeEach(async () => {
   await anna.putStatic('box/slo', ENTRIES);
 });
 
+it('takes the dynamic manifest with which rclone copies a static one, but no other claim to be static', async () => {
+  const claim = { 'x-static-large-object': 'True' };
+  expect((await anna.request('PUT', 'box/copy', { ...claim, 'content-length': '0' })).status).toBe(400);
+  await anna.put('box/copy', '', { ...DYNAMIC, ...claim });
+  const { headers, body } = await anna.request('GET', 'box/copy');
+  expect([String(body), headers['x-static-large-object']]).toEqual([CONTENT, undefined]);
+});
+
 describe.each(BOTH)('%s', (path) => {
   it('has the content, the size and the joint ETag of its segments', async () => {
     const { headers, body } = await anna.request('GET', path);
