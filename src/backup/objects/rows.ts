@@ -115,6 +115,7 @@ const SCHEMAS: Record<StoredRow['kind'], z.ZodType> = {
         .max(64),
       link: keyPart(256),
       isFolder: z.boolean(),
+      hasLostMarker: flag,
     }),
   }),
   version: shapeOf<RowOf<'version'>>({

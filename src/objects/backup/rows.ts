@@ -69,7 +69,7 @@ export interface BucketRow extends ObjectKey {
 
 export interface ShareRow extends ObjectKey {
   readonly kind: 'share';
-  readonly path: Omit<SharedPath, 'ended' | 'hasLostMarker'>;
+  readonly path: Omit<SharedPath, 'ended'>;
 }
 
 export interface VersionRow extends ObjectKey {

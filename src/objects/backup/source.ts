@@ -9,6 +9,7 @@ import { accountKey, containersOf, type ObjectKey, placeOf } from '../core/keys.
 import type { AccountRecord, ConfigurationKind, ContainerRecord, Headers } from '../core/records.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { isolate } from '../isolation.ts';
+import { withoutEnded } from '../sharing/ended.ts';
 import type { SharedPath } from '../sharing/paths.ts';
 import { type ContainerName, sharedPathOf, tallyKey, tallyOf } from '../sharing/records.ts';
 import { withoutUrlKeys } from './access.ts';
@@ -128,10 +129,7 @@ export class ObjectBackupSource {
       const after = await read().next();
       const isUnchanged = !after.done && Buffer.compare(after.value.value, tally.value) === 0;
       if (isUnchanged && tally.key.at(-1) === 0 && tallyOf(tally)?.count === paths.length)
-        return paths.map((entry) => {
-          const { name, grants, link, isFolder } = sharedPathOf(entry)!;
-          return { name, grants, link, isFolder };
-        });
+        return paths.map((entry) => withoutEnded(sharedPathOf(entry)!));
     }
     throw new ArchipelagoError('corrupt', 'its shares are damaged, or changed during each attempt to read them');
   }

@@ -35,13 +35,15 @@ async function sitesWithFile() {
   return sites;
 }
 
-it('a write share returns although its folder has lost its marker', async () => {
+it('a write share whose folder has lost its marker returns, and still ends with its last file', async () => {
   const { site, fresh } = await sitesWithFile();
   await site.put('anna/box/dir/');
   await share(site, 'dir', 'write=bert');
   await site.delete('anna/box/dir/');
   await fresh.restore(await site.backUp());
   expect(await grantsAt(fresh, 'dir/file')).toBe('write=bert');
+  await fresh.delete('anna/box/dir/file');
+  expect(await grantsAt(fresh, 'dir/file')).toBe('');
 });
 
 async function deleteBox(site: Site): Promise<void> {

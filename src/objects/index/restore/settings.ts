@@ -115,7 +115,9 @@ export async function restoreShare(service: ObjectService, { bucket, path, after
       (wanted.isFolder || readObject(step, key, clock).object !== null);
     const link = before?.link || (mayLink ? path.link : '');
     step.grow();
-    storePath(step, clock, key, before, { ...(before?.grants.length ? before : path), link });
+    const { hasLostMarker: _, ...belowLevel } = path;
+    const restored = step.supports('completeRevocations') ? path : belowLevel;
+    storePath(step, clock, key, before, { ...(before?.grants.length ? before : restored), link });
     return { hasLink: link === path.link };
   });
 }
