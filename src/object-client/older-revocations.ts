@@ -1,7 +1,9 @@
 /** A revocation at a gateway of version 0.7.0, which changes only one path in each request, and guards nothing. */
 import { Container } from './container.ts';
+import { ignoreCodes } from './failures.ts';
 import { type Group, keyOfGrantee, listGroups, retryUnmet } from './groups.ts';
 import { listPages, type Session } from './protocol.ts';
+import { fetchReaders } from './reader-lists.ts';
 import { revokeEnded } from './readers.ts';
 import type { Revocation } from './revocations.ts';
 import {
@@ -58,6 +60,14 @@ export async function revokeOnOlderNode(session: Session, path: Path, named: Rev
   if (remaining.length > 0) throw remainingAccessError(path, remaining);
   const isUnmatched = (entry: string) => !removed.some((each) => meaningsOf(entry).some((own) => isEntryOf(each, own)));
   return [...(named.read === 'all' ? [] : named.read), ...named.write].filter(isUnmatched);
+}
+
+/** Follows the request that hides a path. A newer gateway has taken the outer entries from the inner shares itself. */
+export async function completeHiding(session: Session, path: Path): Promise<void> {
+  if ((await fetchReaders(session, path).catch(ignoreCodes('forbidden'))) !== null) return;
+  const above = (await listAround(session, path)).filter(({ name }) => isWithin(path.name, name));
+  const read = above.flatMap(entriesOf).filter((entry) => entry !== NO_USER);
+  if (read.length > 0) await revokeOnOlderNode(session, path, { read, write: [], links: false });
 }
 
 /** In key order, in which a path precedes those below it. */

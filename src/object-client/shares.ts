@@ -4,6 +4,7 @@ import { Container } from './container.ts';
 import { ignoreCodes } from './failures.ts';
 import { checkGrantees, checkNewNames, type Group, listGroups, refuseMemberNames, withGrantees } from './groups.ts';
 import { formatLocation, type ObjectLocation } from './location.ts';
+import { completeHiding } from './older-revocations.ts';
 import { ACCOUNT_PREFIX, type Session } from './protocol.ts';
 import { fetchReaders } from './reader-lists.ts';
 import { expectStatus, headerOf } from './responses.ts';
@@ -33,6 +34,10 @@ export interface ShareResult extends Share {
 
 const hasGrantees = ({ read, write }: Pick<Share, 'read' | 'write'>): boolean => read.length + write.length > 0;
 
+/** Next to other entries, `.none` would hide nothing. */
+const hides = (change: ShareChange): boolean =>
+  !change.revokes && hasGrantees(change) && [...change.read, ...change.write].every((entry) => entry === NO_USER);
+
 /** A change that names nothing and revokes nothing only returns the share. */
 export async function changeShare(
   session: Session,
@@ -50,6 +55,7 @@ export async function changeShare(
   const warnings = change.revokes ? await revoke(session, stem, change) : [];
   if (!change.revokes && (hasGrantees(change) || change.isPublic))
     await grant(session, path, resolveGroups(groups, location.account, change));
+  if (hides(change)) await completeHiding(session, path);
   const [own, { parent, linkedFolders }] = await Promise.all([getAccess(session, path), findAbove(session, path)]);
   const twin = await getShare(session, otherSpelling(path));
   const { publicUrl, isFolderLink, publicExpiresAt } = twin;
@@ -104,9 +110,7 @@ async function grant(session: Session, path: Path, change: ShareChange): Promise
     updateShare(session, async () => {
       if (!hasGrantees(change)) return { path, headers: more };
       const expected = await getShare(session, path);
-      // Next to other entries, `.none` would hide nothing.
-      const hides = [...change.read, ...change.write].every((entry) => entry === NO_USER);
-      const grants = hides
+      const grants = hides(change)
         ? sharingHeader([NO_USER], [])
         : sharingHeader(withGrantees(expected.read, change.read), withGrantees(expected.write, change.write));
       return { path, headers: { ...grants, ...more }, expected };

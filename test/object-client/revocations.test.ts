@@ -9,6 +9,7 @@ import { Trash } from '../../src/object-client/objects/trash.ts';
 import type { Session } from '../../src/object-client/protocol.ts';
 import { withSession } from '../../src/object-client/session.ts';
 import { changeShare, type ShareChange } from '../../src/object-client/shares.ts';
+import { NO_GRANT } from '../../src/objects/sharing/grants.ts';
 import { type RequestHeaders, send } from '../gateway/swift/client.ts';
 import { NOTES, startMovers } from './movers.ts';
 import { startGateway } from './support.ts';
@@ -32,7 +33,7 @@ async function start(shares: Record<string, string>, cluster: Cluster = 'level 8
   const set = (name: string, value: string, more = {}) => post(name, { 'x-object-sharing': value, ...more });
   for (const [name, value] of Object.entries(shares)) expect((await set(name, value)).status).toBe(202);
   if (cluster === 'a gateway of 0.7.0') {
-    // That version lacks the request, and passes each header to the index as it is.
+    // That version lacks two requests, and passes each header to the index as it is.
     const change = index.changeSharing.bind(index);
     let sent: string | undefined;
     vi.spyOn(index, 'changeSharing').mockImplementation((call) =>
@@ -40,7 +41,11 @@ async function start(shares: Record<string, string>, cluster: Cluster = 'level 8
     );
     gateway.intercept(async ({ url, headers }, handle) => {
       sent = headers['x-object-sharing'] as string | undefined;
-      return url.endsWith('shares=revoke') ? UNKNOWN_REQUEST : handle();
+      if (/[?&]readers=/.test(url)) return { status: 200, headers: { 'content-type': 'application/json' }, body: '[]' };
+      if (sent !== 'read=.none') return url.endsWith('shares=revoke') ? UNKNOWN_REQUEST : handle();
+      const name = decodeURIComponent(/box\/([^?]*)/.exec(url)[1]);
+      await change({ account: 'demo', container: 'box', name, grants: [NO_GRANT], conditions: {} });
+      return { status: 202, headers: {}, body: '' };
     });
   }
   const as = <Result>(act: (session: Session) => Promise<Result>, user?: string) =>
@@ -107,6 +112,23 @@ describe.each(CLUSTERS)('the clients with %s', (cluster) => {
     expect(await reads('bob')).toEqual([]);
   });
 
+  it('hide a folder from the people whom an inner share has copied, also in the trash', async () => {
+    const { as, edit, reads, deleteAll } = await start({ docs: 'write=other' }, cluster);
+    await as((session) => new Trash(session, at('')).setRetention(86_400, true));
+    for (const name of ['docs/hr/pay', 'docs/hr/list'])
+      await edit(name, (editor) => editor.add(['third'], 'read', true));
+    await deleteAll('docs/hr/list');
+    await edit('docs/hr/', (editor) => editor.hide());
+    await as((session) => new Trash(session, at('docs/hr/list')).restore({ keepsAccess: true }));
+    expect([await reads('bob'), await reads('eve')]).toEqual([['docs/plan'], ['docs/hr/list', 'docs/hr/pay']]);
+  });
+
+  it('hide a folder from the outer entries in inner shares, with the CLI', async () => {
+    const { share, reads } = await start({ docs: 'read=other', 'docs/hr/pay': 'read=other,third' }, cluster);
+    await share('docs/hr', { read: ['.none'] });
+    expect([await reads('bob'), await reads('eve')]).toEqual([['docs/plan'], ['docs/hr/pay']]);
+  });
+
   it('end the share of a folder that they delete', async () => {
     const { as, sync, write, store, reads } = await start({ docs: 'write=other', docs2: 'read=other' }, cluster);
     await as((session) => removeObjects(session, at('docs'), { isRecursive: true }));
@@ -140,17 +162,6 @@ describe.each(CLUSTERS.slice(0, 2))('the sharing headers at %s', (cluster) => {
     ]);
     await post('docs', { 'x-object-public': 'false' });
     expect((await fetch(publicUrl!)).status).toBe(404);
-  });
-
-  it('hide a folder from the people whom an inner share has copied, also in the trash', async () => {
-    const { as, edit, reads, deleteAll } = await start({ docs: 'write=other' }, cluster);
-    await as((session) => new Trash(session, at('')).setRetention(86_400, true));
-    for (const name of ['docs/hr/pay', 'docs/hr/list'])
-      await edit(name, (editor) => editor.add(['third'], 'read', true));
-    await deleteAll('docs/hr/list');
-    await edit('docs/hr/', (editor) => editor.hide());
-    await as((session) => new Trash(session, at('docs/hr/list')).restore({ keepsAccess: true }));
-    expect([await reads('bob'), await reads('eve')]).toEqual([['docs/plan'], ['docs/hr/list', 'docs/hr/pay']]);
   });
 });
 

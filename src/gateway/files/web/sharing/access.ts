@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError } from '../../../../base/portable.ts';
 import { Container } from '../../../../object-client/container.ts';
+import { completeHiding } from '../../../../object-client/older-revocations.ts';
 import { ACCOUNT_PREFIX, listPages, type Session } from '../../../../object-client/protocol.ts';
 import { type Revocation, revokeAccess } from '../../../../object-client/revocations.ts';
 import {
@@ -137,7 +138,8 @@ export class ShareEditor {
 
   async hide(): Promise<void> {
     await this.requireItem();
-    return this.edit((rights) => rights.set(NO_USER, 'read'));
+    await this.edit((rights) => rights.set(NO_USER, 'read'));
+    await completeHiding(this.session, pathOf(this.item, this.item.name));
   }
 
   /** Removes the item's share, unless that gives access which the user has not seen. */
