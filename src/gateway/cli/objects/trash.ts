@@ -114,6 +114,8 @@ function addRestoreCommand(objects: Command, session: CliSession): void {
           trash.restore({ ...flags, to: name, keepsAccess: options.keepAccess !== false, onProgress }),
         );
         const warnings = await restoreWarnings(trash, at, clock).catch(unchecked('the retention'));
+        if (at === undefined && deletion === undefined)
+          warnings.push(...(await takenNameWarnings(trash, location, flags.isRecursive).catch(unchecked('the trash'))));
         if (returned > 0)
           warnings.push(`The ended access to ${plural(returned, 'path')} has returned; see \`archipelago share ls\`.`);
         if (widened > 0 && !options.expose)
@@ -181,8 +183,7 @@ function addEmptyCommand(objects: Command, session: CliSession): void {
 }
 
 const describeSegments = (count: number) =>
-  `The segments of ${plural(count, 'large object')} stay, because other objects may need them. ` +
-  '`archipelago objects rm` deletes them.';
+  `The segments of ${plural(count, 'large object')} stay, because other objects may need them.`;
 
 export async function listDeleted(clock: Clock, location: ObjectLocation, isShallow: boolean): Promise<Result> {
   const views = await withTrash(clock, location, (trash) => trash.list(isShallow));
@@ -254,6 +255,17 @@ async function restoreWarnings(trash: Trash, at: string | undefined, clock: Cloc
   if (at === undefined || !status?.retentionSeconds) return [];
   const isCovered = Date.parse(at) >= clock.wallMs() - status.retentionSeconds * 1000;
   return isCovered ? [] : ['That time is beyond the retention, so some of its versions may have expired.'];
+}
+
+/** A plain restore leaves the deleted objects whose names have another object. */
+async function takenNameWarnings(trash: Trash, { name }: ObjectLocation, isRecursive: boolean): Promise<string[]> {
+  const deleted = (await trash.list(!isRecursive).catch(ignoreCodes('forbidden'))) ?? [];
+  const count = deleted.filter((each) => (isRecursive ? !each.name.endsWith('/') : each.name === name)).length;
+  if (count === 0) return [];
+  return [
+    `The trash still has ${plural(count, 'object')} whose name is in use. To restore one, find it with ` +
+      '`archipelago objects ls --deleted`, and pass `--deletion ID --to NAME`.',
+  ];
 }
 
 function describeStatus(path: string, status: Omit<TrashStatus, 'horizon'>): string {

@@ -37,6 +37,15 @@ it('restores a name or a folder, and never a prefix', async () => {
   expect(await names()).toEqual(['a/x', 'a/y/z', 'c']);
 });
 
+it('says that a deleted object stays in the trash because its name is in use', async () => {
+  const { output, store } = await start({ 'a/x': '1', 'a/y': '2' });
+  await output('rm @/a -r');
+  await store({ 'a/x': 'new' });
+  expect(await output('restore @/a -r')).toMatch(/^Restored 1 object.\n.*1 object whose name is in use.*--to NAME/);
+  expect(await output('restore @/a/x')).toMatch(/^Nothing to restore.\n.*1 object whose name is in use/);
+  expect(await output('restore @/a/y')).toBe('Nothing to restore.');
+});
+
 it('deletes only after confirmation, and shows the quota', async () => {
   const { output, index } = await start({ a: '1', b: '22', c: '333' });
   await index.changeAccount({ account: 'demo', headers: {}, quota: { bytes: 1024 } });
