@@ -39,7 +39,7 @@ export const FEATURES = {
   /** A share with an account reaches only that account's admins. */
   adminShares: 8,
   /** A new account, member or group inherits nothing from an earlier holder of its name. */
-  reservedNames: 8,
+  nameCleanup: 8,
   /** Deleted objects follow a renamed folder, and segments follow the versions and the trash of their bucket. */
   trashFollowsNames: 8,
 } as const;

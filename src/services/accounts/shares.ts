@@ -21,7 +21,7 @@ export class AccountShares {
 
   /** Removes the same names from all ACLs, and from the Allows of all policies. Must follow a read barrier. */
   async revokeRules(account: string, user: string | null): Promise<void> {
-    if (!this.mayExist || !supports(this.registry.level, 'reservedNames')) return;
+    if (!this.mayExist || !supports(this.registry.level, 'nameCleanup')) return;
     let from: string | null = null;
     do {
       const cleanup: Cleanup = { name: 'revokeRules', request: { account, user, from } };
