@@ -1,6 +1,8 @@
-/** Runs all static checks, even after a failure, and finally lists those that failed. */
-import { spawnSync } from 'node:child_process';
+/** Runs all static checks, one on each core, even after a failure. It finally lists those that failed. */
+import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import { forEachBounded } from '../src/base/index.ts';
 
 const SOURCES = ['src', 'test', 'bench', 'chaos', 'scripts'].filter((folder) => existsSync(folder));
 
@@ -19,13 +21,17 @@ const STEPS: readonly { name: string; command: string; args: readonly string[] }
 ];
 
 const failed: string[] = [];
-for (const step of STEPS) {
-  process.stdout.write(`\n== ${step.name}\n`);
-  const { status, error } = spawnSync(step.command, step.args, { stdio: 'inherit' });
-  if (error !== undefined)
-    process.stderr.write(`cannot run ${step.command}: ${error.message} (use \`npm run check\`, after \`npm ci\`)\n`);
-  if (status !== 0) failed.push(step.name);
-}
+await forEachBounded(STEPS, availableParallelism(), ({ name, command, args }) => {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  execFile(command, args, { maxBuffer: Number.POSITIVE_INFINITY }, (error, stdout, stderr) => {
+    process.stdout.write(`\n== ${name}\n${stdout}${stderr}`);
+    if (error?.code === 'ENOENT')
+      process.stdout.write(`cannot run ${command}: use \`npm run check\`, after \`npm ci\`\n`);
+    if (error !== null) failed.push(name);
+    resolve();
+  });
+  return promise;
+});
 
 process.stdout.write(failed.length === 0 ? '\nAll checks passed.\n' : `\nFailed: ${failed.join(', ')}\n`);
 process.exitCode = failed.length === 0 ? 0 : 1;

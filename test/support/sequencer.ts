@@ -9,7 +9,11 @@ const STARTS_PROCESSES = /^test\/(e2e|bin|blocker\/file|daemon|gateway\/cli)\//;
  * Files in a process of their own start in this order, the slowest first. In a fresh clone, Vitest would go by their
  * size, but a long scenario can be a short file.
  */
-const SLOWEST_FIRST = [/^test\/e2e\/(manual|upgrades|installation|recovery|rados)\//, /^test\/e2e\//, /^test\/chaos\//];
+const SLOWEST_FIRST = [
+  /^test\/e2e\/(openstack|manual|upgrades|installation|recovery|rados)\//,
+  /^test\/e2e\//,
+  /^test\/chaos\//,
+];
 
 export class Sequencer extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
