@@ -29,6 +29,8 @@ export interface SampleQuery {
   readonly prefix: Uint8Array;
   readonly removed: Uint8Array;
   readonly matches: (entry: TableEntry) => boolean;
+  /** Also finds the entries that concurrent steps add. It costs a comparison for each entry that they write. */
+  readonly isExact?: boolean;
 }
 
 /**

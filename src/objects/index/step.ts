@@ -11,6 +11,7 @@ import type { Attempt, Refusal } from '../calls.ts';
 import { type AccountLimits, DEFAULT_ACCOUNT_LIMITS } from '../core/limits.ts';
 import type { Receipts } from './receipts.ts';
 import { type SampleQuery, sampleKeys } from './scans.ts';
+import { UnscannedWrites, type Watch } from './unscanned-writes.ts';
 
 /** A step whose keys keep changing under concurrent requests fails after this many runs. */
 const MAX_RUNS = 32;
@@ -47,8 +48,8 @@ class SampleNeeded extends Error {
   }
 }
 
-/** For each prefix that was scanned for a step, whether it had keys. */
-type Samples = Map<ByteString, boolean>;
+/** For each prefix that was scanned for a step, whether it had keys. An exact query also has a watch. */
+type Samples = Map<ByteString, { readonly hadKeys: boolean; readonly watch: Watch | undefined }>;
 
 export class Step {
   /** Whether this run has ended with changes. They may still fail to become durable. */
@@ -110,8 +111,8 @@ export class Step {
   }
 
   /**
-   * Whether such an entry remains. True is certain, because the step has read or written one. False may overlook an
-   * entry that a concurrent request has added. A step must ask only one question about each prefix.
+   * Whether such an entry remains. True is certain, because the step has read or written one. Unless the query is
+   * exact, false may overlook an entry that a concurrent step has added. A step must use one query for each prefix.
    */
   hasAny(query: SampleQuery): boolean {
     const prefix = toByteString(query.prefix);
@@ -119,8 +120,10 @@ export class Step {
       const entry = this.written.has(name) ? this.written.get(name)!.entry : this.read.get(name);
       if (entry && name.startsWith(prefix) && query.matches(entry)) return true;
     }
-    if (this.samples?.get(prefix) === false) return false;
-    throw new SampleNeeded(query);
+    const sample = this.samples?.get(prefix);
+    if (sample === undefined || sample.hadKeys) throw new SampleNeeded(query);
+    this.need(sample.watch?.keys ?? []);
+    return false;
   }
 
   put(entry: TableEntry): void {
@@ -183,6 +186,7 @@ export class Step {
 export class Steps {
   private readonly receipts: Receipts;
   private readonly options: StepOptions;
+  private readonly unscanned = new UnscannedWrites();
 
   constructor(receipts: Receipts, options: StepOptions) {
     this.receipts = receipts;
@@ -200,23 +204,40 @@ export class Steps {
     decide: (step: Step) => Result,
   ): Promise<Result> {
     let samples: Samples | undefined;
-    for (let loaded = keys, runs = 0; runs < MAX_RUNS + (samples?.size ?? 0); runs++) {
-      try {
-        return await this.receipts.change(attempt, loaded, (found) => {
-          const step = new Step(this.options, loaded, found, samples);
-          return step.decision(decide(step));
-        });
-      } catch (error) {
-        if (error instanceof KeysNeeded) loaded = [...loaded, ...error.keys];
-        else if (error instanceof SampleNeeded) {
-          samples ??= new Map();
-          const name = toByteString(error.query.prefix);
-          const sample = await sampleKeys(this.receipts.table, error.query, samples.has(name));
-          samples.set(name, sample.length > 0);
-          loaded = [...loaded, ...sample];
-        } else throw error;
+    let written: readonly TableEntry[] | undefined;
+    try {
+      for (let loaded = keys, runs = 0; runs < MAX_RUNS + (samples?.size ?? 0); runs++) {
+        try {
+          return await this.receipts.change(attempt, loaded, (found) => {
+            const step = new Step(this.options, loaded, found, samples);
+            const decision = step.decision(decide(step));
+            written = decision.put;
+            this.unscanned.add(written);
+            return decision;
+          });
+        } catch (error) {
+          if (error instanceof KeysNeeded) loaded = [...loaded, ...error.keys];
+          else if (error instanceof SampleNeeded) {
+            samples ??= new Map();
+            loaded = [...loaded, ...(await this.sample(error.query, samples))];
+          } else throw error;
+        }
       }
+    } finally {
+      if (written !== undefined) this.unscanned.settle(written);
+      if (samples !== undefined) for (const { watch } of samples.values()) if (watch) this.unscanned.unwatch(watch);
     }
     throw new AccountOverload('other requests kept changing the records that this request needs');
+  }
+
+  /** The watch is in `samples` before the scan starts, so that it also ends if the scan fails. */
+  private async sample(query: SampleQuery, samples: Samples): Promise<Uint8Array[]> {
+    const name = toByteString(query.prefix);
+    const earlier = samples.get(name);
+    const watch = earlier?.watch ?? (query.isExact ? this.unscanned.watch(query) : undefined);
+    samples.set(name, { hadKeys: true, watch });
+    const keys = await sampleKeys(this.receipts.table, query, earlier !== undefined);
+    samples.set(name, { hadKeys: keys.length > 0, watch });
+    return keys;
   }
 }

@@ -229,6 +229,18 @@ describe('a restore', () => {
     },
   );
 
+  it.each(['a', 'z'])("does not return a folder's share beside the older file %s, which never had it", async (name) => {
+    const { put, remove, restore, owner, other } = await newTrash();
+    await put(`notes/${name}`, 'secret');
+    await put('notes/plan', 'shared');
+    await remove(`notes/${name}`);
+    await owner('POST', '/box/notes?update', { 'x-object-sharing': 'read=other' });
+    await remove('notes/plan');
+    await restore();
+    expect(String((await other('GET', `/box/notes/${name}`)).body)).not.toBe('secret');
+    expect((await owner('GET', '/box/notes/plan')).status).toBe(200);
+  });
+
   it("copies a manifest once, and never with another user's rights", async () => {
     const { put, operator, moment, restore, read } = await newTrash();
     await put('part', 'text');

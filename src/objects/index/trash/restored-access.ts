@@ -120,7 +120,8 @@ function hasFiles(step: Step, restored: ObjectKey, name: string): boolean {
   const own = step.get(objectKey({ ...restored, name }));
   if (own !== null && isFileEntry(own)) return true;
   const prefix = objectKey({ ...restored, name: folderPrefix(name) });
-  return step.hasAny({ prefix, removed: objectKey(restored), matches: isFileEntry });
+  // One restore returns many files concurrently, and a returning share must not miss any of them.
+  return step.hasAny({ prefix, removed: objectKey(restored), matches: isFileEntry, isExact: true });
 }
 
 /** Gives up each return that would add a reader, which may uncover another one. Returns the paths after the rest. */
