@@ -105,7 +105,8 @@ export class SelfService {
   private async restore(session: Session, files: readonly DeletedFile[]): Promise<void> {
     const { owner, month, container } = this;
     for (const { name, bytes } of files) {
-      await trashOf(session, container, name).restore();
+      // The folder's share may have moved to another reader since the deletion.
+      await trashOf(session, container, name).restore({ mayExpose: true });
       const response = await session.send({ method: 'GET', resource: [owner.account, container, name] });
       if (Buffer.compare(expectStatus(name, response, 200).body!, bytes) === 0) month.count('restoredFiles');
       else month.violation('tenants', `${container}/${name} has left the trash with the wrong content`);
