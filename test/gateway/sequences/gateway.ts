@@ -1,5 +1,5 @@
 /** Requests to both protocols of a gateway, without a socket. */
-import { createHmac, hash } from 'node:crypto';
+import { createHmac, createSecretKey, hash, type KeyObject } from 'node:crypto';
 import type { Clock } from '../../../src/base/index.ts';
 import { eitherProtocol, type ProtocolHandler } from '../../../src/gateway/object-http/exchange.ts';
 import { S3 } from '../../../src/gateway/s3/s3.ts';
@@ -85,15 +85,17 @@ export class Gateway {
   }
 }
 
-const signingKeys = new Map<string, Buffer>();
+const signingKeys = new Map<string, KeyObject>();
 
-function signingKeyOf(secretKey: string, scope: string): Buffer {
+function signingKeyOf(secretKey: string, scope: string): KeyObject {
   const id = secretKey + scope;
-  if (!signingKeys.has(id)) signingKeys.set(id, scope.split('/').reduce(hmac, Buffer.from(`AWS4${secretKey}`)));
+  if (!signingKeys.has(id))
+    signingKeys.set(id, createSecretKey(scope.split('/').reduce(hmac, Buffer.from(`AWS4${secretKey}`))));
   return signingKeys.get(id)!;
 }
 
-export const hmac = (key: Buffer | string, text: string): Buffer => createHmac('sha256', key).update(text).digest();
+export const hmac = (key: KeyObject | Buffer | string, text: string): Buffer =>
+  createHmac('sha256', key).update(text).digest();
 
 /** Throws a `Refusal` unless the request succeeds. */
 export async function must(request: Promise<Reply>): Promise<Reply> {

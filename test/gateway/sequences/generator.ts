@@ -29,7 +29,7 @@ const MAX_DEPTH = 4;
 const OPTIONAL: readonly Partial<Record<Kind, number>>[] = [
   { 'upload-large': 3, 'upload-static': 2 },
   { 'join-group': 3, 'leave-group': 1, 'remove-group': 1 },
-  { acl: 2, 'public-acl': 1, 'private-acl': 2 },
+  { acl: 2, 'public-acl': 3, 'private-acl': 2 },
   { policy: 3, 'remove-policy': 1 },
   { 'url-key': 2, reset: 1, 'suspend-admin': 1, 'remove-admin': 1 },
   { 'remove-user': 4, 'create-user': 8, acl: 3 },
@@ -42,8 +42,8 @@ const WEIGHTS: Partial<Record<Kind, number>> = {
 
 /** The operations that often follow another one, near the same place. */
 const SEQUELS: Partial<Record<Kind, readonly Kind[]>> = {
-  delete: ['move', 'move', 'share', 'link', 'hide', 'upload'],
-  share: ['share', 'share', 'hide', 'restore'],
+  delete: ['move', 'move', 'share', 'link', 'hide', 'upload', 'upload'],
+  share: ['share', 'share', 'hide', 'hide', 'restore'],
   link: ['restore'],
   hide: ['copy', 'move', 'restore'],
   acl: ['remove-user'],
@@ -124,6 +124,32 @@ export class Generator {
     return this.pick([...items, ...items.filter((each) => contains(BOX, each))]);
   }
 
+  /** Repeats an entry at least two levels above or below its share, so that a folder between them can be hidden. */
+  private nestedShare(): Operation<'share'> | null {
+    const { view } = this;
+    const shares = this.entries().flatMap(([at, who]) => {
+      const inner = [...view.files.keys(), ...view.folders].filter((each) => foldersAbove(each).indexOf(at) > 0);
+      return [...inner, ...foldersAbove(at).slice(1, -1)].map((path) => ({ path, who }));
+    });
+    return shares.length > 0 ? { kind: 'share', ...this.pick(shares), right: 'read' } : null;
+  }
+
+  /** Returns each share entry that admits users, with its path. */
+  private entries(): (readonly [string, string])[] {
+    const all = [...this.view.shares.keys()].flatMap((at) => this.view.entriesAt(at).map((who) => [at, who] as const));
+    return all.filter(([, who]) => who !== '.none');
+  }
+
+  /** Returns the folders without a share that inherit an entry, and contain a share that repeats it. */
+  private foldersBetweenShares(): string[] {
+    const { view } = this;
+    return this.entries().flatMap(([at, who]) =>
+      foldersAbove(at).filter(
+        (each) => !view.shares.has(each) && view.entriesAt(view.nearestShare(each)).includes(who),
+      ),
+    );
+  }
+
   private transfer(id: number, from: string | undefined): { from: string; to: string } | null {
     if (from === undefined) return null;
     if (isFolder(from) && this.prng.chance(this.isSequel ? 0.7 : 0.1)) return { from, to: `${parentOf(from)}r${id}/` };
@@ -131,7 +157,10 @@ export class Generator {
     const names = isFolder(from)
       ? [...FOLDERS, `r${id}/`, '']
       : [...FILES, baseNameOf(from), '', `a/${baseNameOf(from)}`];
-    const namesake = this.pick([...this.view.files.keys()].filter((each) => each.endsWith('/x') && each !== from));
+    const name = isFolder(from) ? 'x' : baseNameOf(from);
+    const namesake = this.pick(
+      [...this.view.files.keys()].filter((each) => baseNameOf(each) === name && each !== from),
+    );
     const to = namesake && this.prng.chance(0.25) ? parentOf(namesake) : folder + this.pick(names);
     const target = targetOf({ from, to }, from);
     return contains(from, target) || contains(target, from) ? null : { from, to };
@@ -150,6 +179,8 @@ export class Generator {
       case 'upload-beside': {
         const fresh = this.folder() + this.pick(['', '', ...FOLDERS]) + this.pick(FILES);
         const existing = this.pick(view.files.keys());
+        const vacated = this.departures.at(-1)?.names[0];
+        if (this.isSequel && vacated) return { kind, path: vacated, content: `content${id}` };
         const path = isFull || kind === 'upload-beside' ? existing : this.pick([fresh, fresh, existing, oldName]);
         return { kind, path, content: `content${id}` };
       }
@@ -166,14 +197,15 @@ export class Generator {
         const [path, to] = [this.pick(foldersAbove(from)), this.transfer(id, from)?.to];
         return to && contains(path, to) ? { kind, path, from, to } : { kind, path, from };
       }
-      case 'delete':
-        return view.files.size > 3 ? { kind, path: this.item() } : null;
+      case 'delete': {
+        const shared = this.pick([...view.shares.keys()].filter((each) => view.folders.has(each)));
+        return view.files.size > 3 ? { kind, path: shared && this.prng.chance(0.25) ? shared : this.item() } : null;
+      }
       case 'link':
         return { kind, path: this.item() };
       case 'share': {
-        const known = [...view.shares.keys()]
-          .flatMap((path) => view.entriesAt(path))
-          .filter((each) => each !== '.none');
+        if (this.prng.chance(0.25)) return this.nestedShare();
+        const known = this.entries().map(([, each]) => each);
         const who = this.pick([...GRANTEES, ...known, ...(view.group.length > 0 ? [GROUP, GROUP, GROUP] : [])]);
         const isRepeated = this.isSequel && this.previous.kind === 'share' && this.prng.chance(0.6);
         if (isRepeated) return { ...(this.previous as Operation<'share'>), path: this.item() };
@@ -182,17 +214,15 @@ export class Generator {
       }
       case 'revoke': {
         const links = Array.from(view.links.values(), ({ path }) => [path, 'link'] as const);
-        const entries = [...view.shares.keys()].flatMap((path) =>
-          view.entriesAt(path).map((who) => [path, who] as const),
-        );
-        const [at, who] = this.pick([...entries.filter(([, each]) => each !== '.none'), ...links]) ?? [];
+        const [at, who] = this.pick([...this.entries(), ...links]) ?? [];
         if (at === undefined || who === undefined) return null;
         const path = this.pick([at, at, at, ...foldersAbove(at).slice(0, -1)]);
         return { kind, path, who: this.prng.chance(0.2) ? 'all' : who };
       }
       case 'hide': {
-        const between = [...view.shares.keys()].flatMap((each) => foldersAbove(each).slice(0, -1));
-        const path = this.pick([this.item(), this.pick(between) ?? this.item()]);
+        const above = this.pick([...view.shares.keys()].flatMap((each) => foldersAbove(each).slice(0, -1)));
+        const between = this.pick(this.foldersBetweenShares());
+        const path = between && this.prng.chance(0.7) ? between : this.pick([this.item(), above ?? this.item()]);
         return view.shares.has(path) ? null : { kind, path };
       }
       case 'unhide':

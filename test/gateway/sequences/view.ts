@@ -150,12 +150,18 @@ export class View {
   private async probe(path: string, fork: Gateway): Promise<FileState> {
     const { status, headers, text: content } = await this.site.gateway.swift(adminOf(path), 'GET', path);
     if (status !== 200) throw new Violation('destruction', `${path} is listed, but its admin gets ${status}`);
+    const readers = await this.readersOf(this.site.gateway, path, content);
     const writers: string[] = [];
+    const succeeds = async (user: string, method: string, body?: string) => {
+      this.probes++;
+      return (await fork[this.protocol](user, method, path, {}, body)).status < 300;
+    };
     for (const user of [...this.users, ANONYMOUS])
-      if ((await fork[this.protocol](user, 'PUT', path, {}, 'canary')).status < 300) writers.push(user);
-    this.probes += this.users.length + 1;
+      if (await succeeds(user, 'PUT', 'canary')) writers.push(user);
+      else if (readers.includes(user) && (await succeeds(user, 'DELETE')))
+        throw new Violation('destruction', `${user} can delete ${path} without write access`);
     const hasSegments = 'x-object-manifest' in headers || 'x-static-large-object' in headers;
-    return { content, readers: await this.readersOf(this.site.gateway, path, content), writers, hasSegments };
+    return { content, readers, writers, hasSegments };
   }
 
   private async readersOf(gateway: Gateway, path: string, content: string): Promise<string[]> {

@@ -1,6 +1,6 @@
 /** The files that have left their names: who may read each again after a restore, and what the trash has promised. */
-import { BOX, contains, foldersAbove, isFolder, targetOf } from '../paths.ts';
-import { GROUP, STRANGER } from '../steps.ts';
+import { BOX, bucketOf, contains, foldersAbove, isFolder, targetOf } from '../paths.ts';
+import { GROUP, STRANGER, type Step } from '../steps.ts';
 import type { Access, Grant } from './grants.ts';
 import { departuresOf, folderRenameOf, renameOf, type Transition } from './transition.ts';
 
@@ -77,6 +77,7 @@ export class History {
       !transition.before.folders.has(target) &&
       !this.departures.some(({ names }) => names.some(wasUsed));
     for (const departure of this.departures) {
+      if (folderRename) followLeftCopy(departure, folderRename);
       const name = nameOf(departure);
       if (contains(target, name) || (contains(step.from, name) && !(folderRename && isFresh)))
         departure.isUnambiguous = false;
@@ -95,6 +96,13 @@ export class History {
       departure.changedBy = step.id;
     }
   }
+}
+
+/** A move to another bucket leaves a deleted file, which follows the renames of its folder. */
+function followLeftCopy({ names }: Departure, rename: Step<'move'>): void {
+  const last = names.findLastIndex((name) => bucketOf(name) === bucketOf(rename.from));
+  if (last >= 0 && last < names.length - 1 && contains(rename.from, names[last]!))
+    names.splice(last + 1, 0, targetOf(rename, names[last]!));
 }
 
 function isOpenedByPolicy({ before }: Transition, from: string, to: string): boolean {

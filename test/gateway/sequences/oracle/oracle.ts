@@ -4,7 +4,7 @@ import { checkAnswers } from './answer.ts';
 import { checkDestruction } from './destruction.ts';
 import { grantsOf, revocationOf } from './grants.ts';
 import { History } from './history.ts';
-import { checkNewReaders, checkRevocation, checkShare } from './readers.ts';
+import { checkNewReaders, checkRevocation, checkShare, checkVacatedNames } from './readers.ts';
 import type { Transition } from './transition.ts';
 import { checkRestores, checkVersions } from './trash.ts';
 
@@ -27,6 +27,7 @@ export class Oracle {
     const [grants, revocation] = [await grantsOf(transition), await revocationOf(transition)];
     checkDestruction(transition, this.uploaded);
     await checkNewReaders(transition, grants, history);
+    await checkVacatedNames(transition);
     checkShare(transition, grants);
     await checkRevocation(transition, revocation);
     await history.record(transition, grants, revocation);

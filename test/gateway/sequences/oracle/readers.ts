@@ -27,6 +27,16 @@ export async function checkNewReaders(transition: Transition, grants: readonly G
   }
 }
 
+/** What a file has left behind must not open the next file of its name. */
+export async function checkVacatedNames({ before, after }: Transition): Promise<void> {
+  for (const path of before.files.keys()) {
+    if (after.files.has(path)) continue;
+    const allowed = await destinationReaders(after, path);
+    const unasked = (await after.audienceOf(path)).filter((reader) => !allowed.includes(reader));
+    if (unasked.length > 0) throw new Violation('reader', `a new ${path} would be read by ${unasked.join(', ')}`);
+  }
+}
+
 /** A share that has no effect would take it later, when no one expects it. */
 export function checkShare({ step, after }: Transition, [grant]: readonly Grant[]): void {
   if (step.kind !== 'share' || grant === undefined || after.policies.get(bucketOf(step.path))?.effect === 'Deny')
