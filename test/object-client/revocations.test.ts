@@ -43,7 +43,7 @@ async function start(shares: Record<string, string>, cluster: Cluster = 'level 8
       sent = headers['x-object-sharing'] as string | undefined;
       if (/[?&]readers=/.test(url)) return { status: 200, headers: { 'content-type': 'application/json' }, body: '[]' };
       if (sent !== 'read=.none') return url.endsWith('shares=revoke') ? UNKNOWN_REQUEST : handle();
-      const name = decodeURIComponent(/box\/([^?]*)/.exec(url)[1]);
+      const name = decodeURIComponent(/box\/([^?]*)/.exec(url)![1]!);
       await change({ account: 'demo', container: 'box', name, grants: [NO_GRANT], conditions: {} });
       return { status: 202, headers: {}, body: '' };
     });

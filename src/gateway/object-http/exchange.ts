@@ -161,7 +161,3 @@ export function conditionsOf(headers: HttpRequest['headers'], prefix = ''): Cond
   };
   return Object.fromEntries(Object.entries(found).filter(([, value]) => value !== undefined)) as Conditions;
 }
-
-/** A few responses differ for rclone, where its requests would otherwise fail or destroy what its user has not named. */
-export const isFromRclone = ({ headers }: Pick<HttpRequest, 'headers'>): boolean =>
-  firstHeader(headers, 'user-agent')?.startsWith('rclone/') === true;

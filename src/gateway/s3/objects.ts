@@ -1,7 +1,8 @@
 /** PutObject and DeleteObject. */
 
 import * as core from '../../objects/index.ts';
-import { type HttpResponse, isFromRclone } from '../object-http/exchange.ts';
+import type { HttpResponse } from '../object-http/exchange.ts';
+import { resolvePurgedMarker } from '../object-http/rclone.ts';
 import { declaredMd5 } from './documents.ts';
 import { isRefusal, S3Error } from './errors.ts';
 import { etagOf, parseConditions } from './etags.ts';
@@ -81,22 +82,13 @@ export const checksumType = ({ value }: core.Checksum) => (value.includes('-') ?
 
 async function deleteObject(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
   const version = versionIdOf(request);
-  const target = (await findPurgedFolder(request, context, version)) ?? context;
+  const { name } = context.resource;
+  const target = name.endsWith('//')
+    ? await resolvePurgedMarker(request, context, { name: name.slice(0, -1), version })
+    : context;
   const marker = await removeObject(request, target, version, parseConditions(request.headers));
   if (marker !== null) return empty(204, markerHeaders(marker));
   return empty(204, version === undefined ? {} : { 'x-amz-version-id': version });
-}
-
-/**
- * `rclone purge` deletes the marker of its folder by the name `FOLDER//`. If the marker stayed, it would keep the
- * folder's share for the next files of that name.
- */
-async function findPurgedFolder(request: S3Request, context: core.ObjectContext, version: core.VersionId | undefined) {
-  const { resource, found, permission } = context;
-  if (!resource.name.endsWith('//') || found.object !== null || !isFromRclone(request)) return null;
-  const folder = await core.openOther(context, 'write', { ...resource, name: resource.name.slice(0, -1) }, permission);
-  const { object } = folder.found;
-  return object?.size === 0 && (version === undefined || version === core.idOf(object)) ? folder : null;
 }
 
 /** Returns the delete marker that was added or deleted, or null. Deleting what does not exist succeeds. */

@@ -1,8 +1,9 @@
 /** Responses to GET and HEAD of an object: preconditions, and the whole content or one or more ranges. */
 import { randomBytes } from 'node:crypto';
 import { type ByteRange, evaluateConditions, type StoredObject } from '../../objects/index.ts';
-import { conditionsOf, type HttpRequest, type HttpResponse, isFromRclone } from '../object-http/exchange.ts';
+import { conditionsOf, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { contentRange, requestedRanges } from '../object-http/ranges.ts';
+import { isFromRclone } from '../object-http/rclone.ts';
 import { timestamp } from './responses.ts';
 
 /** `parts` replaces the ranges of the request. */

@@ -5,6 +5,7 @@ import mime from 'mime';
 import * as core from '../../objects/index.ts';
 import { conditionsOf, decodeName, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { rangesOf } from '../object-http/ranges.ts';
+import { isFromRclone, resolvePurgedMarker } from '../object-http/rclone.ts';
 import { hashList, hashmapResponse, putHashmap } from './hashmaps.ts';
 import { deleteLargeObject, download, invalidSegmentsResponse, uploadManifest } from './large-objects.ts';
 import { isUserMetadata, keepEmptyValues, parseExpiry, parseMetadata } from './metadata.ts';
@@ -17,7 +18,7 @@ import {
   parseObjectPath,
   type SwiftRequest,
 } from './parsing.ts';
-import { empty, notAllowed } from './responses.ts';
+import { empty, errorResponse, notAllowed } from './responses.ts';
 import { deletionLabel } from './trash.ts';
 import { copyTargetConditions, uploadConditions } from './upload-conditions.ts';
 import { deleteConditions, deletionResponse, versionHeaders, versionIn } from './versions.ts';
@@ -32,7 +33,7 @@ export async function handleObject(request: SwiftRequest, opened: core.ObjectCon
   const context = keepsTags ? { ...opened, keepsTags } : opened;
   if (isReading(method) && query.has('hashmap')) return hashmapResponse(request, context);
   if (isReading(method)) return download(request, context);
-  if (isCopy(method, headers)) return copy(request, context).catch((error) => invalidSegmentsResponse(request, error));
+  if (isCopy(method, headers)) return copy(request, context).catch((error) => failedCopyResponse(request, error));
   if (method === 'PUT') return upload(request, context);
   if (method === 'POST') {
     await core.updateObject(context, () => ({
@@ -47,7 +48,14 @@ export async function handleObject(request: SwiftRequest, opened: core.ObjectCon
   // Clients send the parameter for every object without an MD5, which need not have segments.
   if (query.get('multipart-manifest') === 'delete' && context.found.object?.slo !== undefined)
     return deleteLargeObject(request, context, conditions);
-  return deletionResponse(await core.deleteObject(context, conditions, deletionLabel(request)));
+  const target = await resolvePurgedMarker(request, context, { name: `${context.resource.name}/` });
+  return deletionResponse(await core.deleteObject(target, conditions, deletionLabel(request)));
+}
+
+/** rclone repeats a request that gets 409 for minutes, without a message. */
+function failedCopyResponse(request: SwiftRequest, error: unknown): HttpResponse {
+  const isFinal = error instanceof core.ObjectError && error.reason === 'move-exposes' && isFromRclone(request);
+  return isFinal ? { ...errorResponse(error), status: 403 } : invalidSegmentsResponse(request, error);
 }
 
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */

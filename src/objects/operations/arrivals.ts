@@ -4,10 +4,12 @@ import type { Metadata } from '../core/copies.ts';
 import { manifestBucketOf } from '../core/manifests.ts';
 import { numberOf } from '../core/versions.ts';
 import { findExposure, type NameAccess, sourcesAt } from '../readers/arrivals.ts';
+import { readersOfObject } from '../readers/reader-list.ts';
 import { NO_GRANT } from '../sharing/grants.ts';
 import { isFile, pathsAbove, type SharedPath } from '../sharing/paths.ts';
 import { inspectOther, isOwner } from './context.ts';
 import { sharingOfWrite } from './effects.ts';
+import { findHiddenManifests } from './large/hidden-manifests.ts';
 import type { ObjectContext } from './objects.ts';
 import { ObjectError } from './types.ts';
 
@@ -32,7 +34,8 @@ export async function protectSource(
   const record = found.object;
   // A snapshot in the virtual container has no record and no share.
   if (record === null) return {};
-  if (manifestBucketOf(resource.container) !== null) await refuseSegmentExposure(source, target);
+  if ([resource, target.resource].some(({ container }) => manifestBucketOf(container) !== null))
+    await refuseSegmentExposure(source, target);
   if (!(await core.authentication.supports(principal.identity, 'unaskedReaders'))) {
     if (found.container?.hasShares && isFile(resource.name, record)) await refuseExposure(source, target, object);
     return {};
@@ -44,16 +47,16 @@ export async function protectSource(
 }
 
 /**
- * rclone copies a large object segment by segment, and then stores a new manifest. The name of a segment begins with
- * that of its manifest, so the shares of the manifest's bucket decide. No share can hide the future manifest.
+ * rclone copies a large object segment by segment, and then stores a new manifest. The name of a new segment begins
+ * with that of its manifest, so the shares of the manifest's bucket decide. No share can hide the future manifest.
  */
 async function refuseSegmentExposure(source: ObjectContext, target: ObjectContext): Promise<void> {
-  const inManifestBucket = (context: ObjectContext) => {
-    const container = manifestBucketOf(context.resource.container);
-    return container === null ? context : inspectOther(context, { ...context.resource, container });
-  };
-  const from = await inManifestBucket(source);
-  if (from.found.container?.hasShares) await refuseExposure(from, await inManifestBucket(target), {});
+  const container = manifestBucketOf(target.resource.container);
+  const future = container === null ? target : await inspectOther(target, { ...target.resource, container });
+  const { account, name } = future.resource;
+  if (account === source.resource.account && readersOfObject(await locate(future), name).length === 0) return;
+  for await (const key of findHiddenManifests(source))
+    await refuseExposure(await inspectOther(source, key), future, {});
 }
 
 async function refuseExposure(source: ObjectContext, target: ObjectContext, { attributes }: CopyTerms['object']) {

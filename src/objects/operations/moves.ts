@@ -3,7 +3,6 @@ import { MAX_NAME_BYTES } from '../core/records.ts';
 import { readingChange } from '../policy/policy.ts';
 import { forPrefix } from '../policy/prefixes.ts';
 import { findExposure, type NameAccess, sourcesAt } from '../readers/arrivals.ts';
-import { type ListedPath, PATHS_AT_ONCE } from '../sharing/calls.ts';
 import { escapesDeny } from '../sharing/exposure.ts';
 import type { AccessKeeping, Folder, FolderMove, SharingRights } from '../sharing/moves.ts';
 import { nearestShare } from '../sharing/paths.ts';
@@ -14,6 +13,7 @@ import { allowsEffect, granting } from './effects.ts';
 import type { ObjectContext } from './objects.ts';
 import { takeTurn } from './pacing.ts';
 import { enforcePossibleWrite } from './possible-rights.ts';
+import { readSharedPaths } from './shared-paths.ts';
 import { ObjectError } from './types.ts';
 
 export const CHECKS_A_TURN = 25;
@@ -93,17 +93,8 @@ export function checkLengths(names: readonly string[]): void {
 /** Reads all shares of the container, and returns the context of any name in it without another lookup. */
 export async function openNames(context: ContainerContext) {
   const { account, container } = context.resource;
-  const paths = new Map<string, ListedPath>();
-  const query = { prefix: '', marker: '', limit: PATHS_AT_ONCE, delimiter: '', endMarker: '', reverse: false };
-  for (let hasMore = context.found.container?.hasShares === true; hasMore; ) {
-    const rows = await context.core.index.sharedPaths({ account, container, reader: null, linksOnly: false, query });
-    for (const row of rows.filter((each) => 'name' in each)) {
-      paths.set(row.name, row);
-      query.marker = row.name;
-    }
-    hasMore = rows.length === PATHS_AT_ONCE;
-  }
-  const find = (path: string) => paths.get(path);
+  const paths = context.found.container?.hasShares ? await readSharedPaths(context.core, { account, container }) : null;
+  const find = (path: string) => paths?.get(path);
   return (name: string): NamedContext => {
     const resource = { account, container, name };
     const sharing = { share: nearestShare(name, find), link: '', namesReader: false };

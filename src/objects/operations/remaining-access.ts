@@ -2,7 +2,6 @@
 import { includesParty, type ListedReader, type Party, type ReaderRight } from '../../base/index.ts';
 import { type ObjectKey, objectKey, prefixEnd } from '../core/keys.ts';
 import { readersOfFolder, readersOfObject } from '../readers/reader-list.ts';
-import { PATHS_AT_ONCE } from '../sharing/calls.ts';
 import { reservationFor } from '../sharing/exposure.ts';
 import { EVERY_USER, isReservation } from '../sharing/grants.ts';
 import { folderPrefix, isFile, type SharedPath } from '../sharing/paths.ts';
@@ -12,6 +11,7 @@ import { allowsEffect } from './effects.ts';
 import { CHECKS_A_TURN } from './moves.ts';
 import type { ObjectContext } from './objects.ts';
 import { takeTurn } from './pacing.ts';
+import { readSharedPaths } from './shared-paths.ts';
 import { ObjectError } from './types.ts';
 
 const ALL_NAMES = { marker: '', delimiter: '', endMarker: '', reverse: false };
@@ -29,19 +29,8 @@ export class AccessRemains extends ObjectError {
 }
 
 /** Returns the shared paths above, at and below the context's path, among others. */
-export async function readPathsAround({ core, resource }: ObjectContext): Promise<Map<string, SharedPath>> {
-  const { account, container, name } = resource;
-  const paths = new Map<string, SharedPath>();
-  const query = { ...ALL_NAMES, prefix: name.split('/')[0]!, limit: PATHS_AT_ONCE };
-  for (;;) {
-    const rows = await core.index.sharedPaths({ account, container, reader: null, linksOnly: false, query });
-    for (const row of rows.filter((each) => 'name' in each)) {
-      paths.set(row.name, row);
-      query.marker = row.name;
-    }
-    if (rows.length < PATHS_AT_ONCE) return paths;
-  }
-}
+export const readPathsAround = ({ core, resource }: ObjectContext): Promise<Map<string, SharedPath>> =>
+  readSharedPaths(core, resource, resource.name.split('/')[0]);
 
 /** Yields the objects at and below the path that have a public ACL. No index has them, so this scans the folder. */
 export async function* findPublicObjects(context: ObjectContext): AsyncGenerator<string[]> {

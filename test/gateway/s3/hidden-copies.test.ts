@@ -248,3 +248,35 @@ it.each(['dynamic', 'static'])('a move to another bucket takes the content of a 
   expect(String((await must('GET', 'other/large')).body)).toBe('content');
   expect((await swift('HEAD', 'bucket/large')).status).toBe(404);
 });
+
+describe('the requests of rclone over Swift', () => {
+  const RCLONE = { 'user-agent': 'rclone/v1.73.3' };
+
+  it.each([
+    ['bucket_segments', { 'x-object-manifest': 'bucket_segments/first-name/' }, '', ''],
+    ['other', {}, '?multipart-manifest=put', '[{"path":"other/first-name/1"}]'],
+  ])(
+    'open no hidden large object by its segments in %s, whatever their names',
+    async (bucket, headers, query, body) => {
+      const { must, swift } = await start();
+      await must('PUT', 'bucket_segments');
+      for (const name of ['first-name/1', 'unrelated/1']) await must('PUT', `${bucket}/${name}`, {}, 'secret');
+      await must('PUT', `bucket/docs/hr/old/big${query}`, headers, body);
+      const copy = async (from: string, to: string, more = {}) =>
+        (await swift('COPY', `${bucket}/${from}/1`, { destination: `bucket_segments/${to}/1`, ...more })).status;
+      expect([await copy('first-name', 'docs/big'), await copy('first-name', 'docs/big', RCLONE)]).toEqual([409, 403]);
+      for (const to of ['docs/hr/big', 'private/big']) expect(await copy('first-name', to)).toBe(201);
+      expect(await copy('unrelated', 'docs/big')).toBe(201);
+    },
+  );
+
+  it('end the share of a purged folder, whose marker they name without its slash', async () => {
+    const { must, swift, share } = await start();
+    await share('bucket/inbox', 'write=other');
+    const upload = async () => (await swift('PUT', 'bucket/inbox/a', {}, '1', 'bob')).status;
+    await swift('DELETE', 'bucket/inbox');
+    expect(await upload()).toBe(201);
+    for (const name of ['inbox', 'inbox/a']) await must('DELETE', `bucket/${name}`, RCLONE);
+    expect(await upload()).toBe(403);
+  });
+});

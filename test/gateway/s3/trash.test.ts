@@ -13,12 +13,14 @@ async function start() {
   return { anna, trash, viaSwift };
 }
 
-function sentBy(agent: string, command) {
-  const setAgent = (next) => (args) => {
-    args.request.headers['user-agent'] = agent;
-    return next(args);
-  };
-  command.middlewareStack.add(setAgent, { step: 'finalizeRequest' });
+function sentBy<Command extends s3.GetBucketVersioningCommand | s3.DeleteObjectCommand>(agent: string, command: Command) {
+  (command as s3.DeleteObjectCommand).middlewareStack.add(
+    (next) => (args) => {
+      (args.request as { headers: Record<string, string> }).headers['user-agent'] = agent;
+      return next(args);
+    },
+    { step: 'finalizeRequest' },
+  );
   return command;
 }
 
@@ -61,14 +63,15 @@ it('deletes the marker that `rclone purge` names with two slashes, which ends th
   const { anna, viaSwift } = await start();
   await viaSwift({ method: 'POST', path: 'demo/bucket/inbox?update', headers: { 'x-object-sharing': 'write=other' } });
   const objects = { 'both/': '', 'both//': '', 'data/': 'content', 'kept/': '' };
-  for (const [Key, Body] of Object.entries(objects)) await anna.send(new s3.PutObjectCommand({ Bucket, Key, Body }));
+  for (const [Key, Body] of Object.entries(objects))
+    await anna.send(new s3.PutObjectCommand({ Bucket, Key, Body: Buffer.from(Body) }));
   const remove = (agent: string, Key: string) => anna.send(sentBy(agent, new s3.DeleteObjectCommand({ Bucket, Key })));
   const upload = async () => (await viaSwift({ method: 'PUT', path: 'demo/bucket/inbox/a', body: '1' }, 'bob')).status;
   expect(await upload()).toBe(201);
   await remove('aws-cli/2.36', 'kept//');
   for (const Key of ['both//', 'data//', 'inbox//', 'inbox/a']) await remove('rclone/v1.73.3', Key);
   const { Contents } = await anna.send(new s3.ListObjectsV2Command({ Bucket }));
-  expect(Contents.map(({ Key }) => Key)).toEqual(['both/', 'data/', 'kept/']);
+  expect(Contents?.map(({ Key }) => Key)).toEqual(['both/', 'data/', 'kept/']);
   expect(await upload()).toBe(403);
 });
 

@@ -1,6 +1,7 @@
 /** The operations on a bucket itself, and ListBuckets. */
 import * as core from '../../../objects/index.ts';
-import { type HttpResponse, isFromRclone } from '../../object-http/exchange.ts';
+import type { HttpResponse } from '../../object-http/exchange.ts';
+import { isFromRclone } from '../../object-http/rclone.ts';
 import { escapeXml } from '../../object-http/xml.ts';
 import { S3Error } from '../errors.ts';
 import { bucketRoutes, empty, type Route, type S3Request } from '../request.ts';

@@ -27,10 +27,10 @@ import { entriesOf } from './segments.ts';
 /** In an account with more objects and old versions, the scan would take too long, and all segments stay. */
 const MAX_SCANNED = 1_000_000;
 const PARALLEL_SEGMENTS = 16;
-const EVERYTHING = { prefix: '', marker: '', delimiter: '', endMarker: '', reverse: false, limit: MAX_SCANNED };
+export const EVERYTHING = { prefix: '', marker: '', delimiter: '', endMarker: '', reverse: false, limit: MAX_SCANNED };
 
 /** Returns the prefixes of a manifest's segments in one bucket. A zero byte at the end makes a prefix a whole name. */
-async function prefixesIn(context: RequestContext, bucket: string, manifest: ObjectRecord) {
+export async function prefixesIn(context: RequestContext, bucket: string, manifest: ObjectRecord) {
   const dynamic = parseDynamicManifest(manifest.headers[MANIFEST_HEADER] ?? '');
   if (dynamic !== null)
     return { prefixes: dynamic.container === bucket ? [dynamic.prefix] : [], isAll: dynamic.container === bucket };
