@@ -87,7 +87,8 @@ async function remove(
   const results = await core.deleteMany(context, targets, progress, deletionLabel(request));
   for (const [index, result] of results.entries()) {
     if (result === null) outcome.removed++;
-    else if (result.refused === 'not-empty') outcome.errors.push([named[index]!.line, '409 Conflict']);
+    else if (result.refused === 'not-empty' || result.refused === 'needed-segment')
+      outcome.errors.push([named[index]!.line, '409 Conflict']);
     else if (result.refused === 'forbidden') outcome.errors.push([named[index]!.line, '403 Forbidden']);
     else outcome.missing++;
   }

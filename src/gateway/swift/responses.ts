@@ -45,6 +45,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'move-denied': [409, 'The policy of the destination forbids its share or link. Revoke that first.'],
   'move-unfinished': [409, 'It is part of an unfinished move. Repeat that move first.'],
   'move-incomplete': [409, 'It still has objects, so its shares and links have stayed. Repeat the move.'],
+  'needed-segment': [409, 'This segment stays, because a large object still needs it.'],
   'own-segment': [409, 'A large object cannot be moved onto one of its segments. Copy it, then delete it.'],
   unauthenticated: [401, 'Authenticate at /auth/v1.0 and send the token in X-Auth-Token.'],
   'bad-signature': [401, 'The temporary URL has expired or its signature does not match.'],

@@ -6,6 +6,7 @@ import type { DeletionLabel } from '../core/moves.ts';
 import { keyAllows } from '../policy/restrictions.ts';
 import { enforce, openOther, type RequestContext } from './context.ts';
 import { withSegmentsOfAll } from './large/deletion.ts';
+import { ReusedSegments } from './large/reused-segments.ts';
 import { runBulkChange } from './pacing.ts';
 import { hasPolicy } from './policy-lookups.ts';
 import { ObjectError } from './types.ts';
@@ -24,7 +25,7 @@ export async function deleteMany(
   targets: readonly DeleteTarget[],
   progress: () => void,
   label?: DeletionLabel,
-): Promise<({ readonly refused: Refusal | 'forbidden' } | null)[]> {
+): Promise<({ readonly refused: Refusal | 'forbidden' | 'needed-segment' } | null)[]> {
   enforce(context, 'administer', 'bulk-delete');
   const remove = () => deleteAllowed(context, targets, progress, label);
   return runBulkChange(context, targets.length, () => withSegmentsOfAll(context, { deletion: label, targets }, remove));
@@ -37,9 +38,22 @@ async function deleteAllowed(
   label?: DeletionLabel,
 ): ReturnType<typeof deleteMany> {
   const denied = await deniedTargets(context, targets);
-  const doomed = targets.filter((target) => !denied.has(target));
+  const needed = label === undefined ? await neededSegments(context, targets) : new Set();
+  const doomed = targets.filter((target) => !denied.has(target) && !needed.has(target));
   const results = (await removeInBatches(context, doomed, progress, label)).values();
-  return targets.map((target) => (denied.has(target) ? { refused: 'forbidden' } : results.next().value!));
+  return targets.map((target) => {
+    if (denied.has(target)) return { refused: 'forbidden' };
+    return needed.has(target) ? { refused: 'needed-segment' } : results.next().value!;
+  });
+}
+
+async function neededSegments(context: RequestContext, targets: readonly DeleteTarget[]): Promise<Set<DeleteTarget>> {
+  const [reused, needed] = [new ReusedSegments(context), new Set<DeleteTarget>()];
+  await forEachBounded(targets, PARALLEL_LOOKUPS, async (target) => {
+    const { container, name } = target;
+    if (name !== null && (await reused.isNeeded({ container, name }))) needed.add(target);
+  });
+  return needed;
 }
 
 /** Containers come last, so one request can remove a container together with its objects. */

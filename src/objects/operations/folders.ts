@@ -21,6 +21,7 @@ export async function deleteFolder(context: ContainerContext, delimiter: string,
     const targets = names.map((each) => ({ container, name: each }));
     const results = await deleteMany(context, targets, progress);
     if (results.some((result) => result?.refused === 'forbidden')) throw new ObjectError('forbidden', account);
+    if (results.some((result) => result?.refused === 'needed-segment')) throw new ObjectError('needed-segment');
   };
   const prefix = name === null ? '' : name.endsWith(delimiter) ? name : `${name}${delimiter}`;
   const limit = Math.min(LISTED_AT_ONCE, REMOVED_AT_ONCE);

@@ -67,6 +67,30 @@ it('takes the dynamic manifest with which rclone copies a static one, but no oth
   expect([String(body), headers['x-static-large-object']]).toEqual([CONTENT, undefined]);
 });
 
+it.each(['dynamic', 'static'])(
+  'keeps the segments of a moved %s object that `swift upload` has reused',
+  async (kind) => {
+    const prefix = 'box_segments/f/1700000000.000000/4/4/';
+    const segment = `${prefix}00000000`;
+    const upload = async () => {
+      await anna.put(segment, 'data');
+      if (kind === 'static') await anna.putStatic('box/f', [{ path: segment }]);
+      else await anna.put('box/f', '', { 'x-object-manifest': prefix });
+    };
+    await anna.request('PUT', 'box_segments');
+    await upload();
+    await anna.request('MOVE', 'box/f', { destination: 'box/kept' });
+    await upload();
+    await anna.request('DELETE', 'box/f?multipart-manifest=delete');
+    const bulk = await anna.request('POST', '?bulk-delete', { accept: 'application/json' }, segment);
+    expect(JSON.parse(String(bulk.body)).Errors).toEqual([[segment, '409 Conflict']]);
+    expect(await anna.status('DELETE', segment)).toBe(409);
+    expect([await anna.read('box/f'), await anna.read('box/kept')]).toEqual([404, 'data']);
+    await anna.request('DELETE', 'box/kept?multipart-manifest=delete');
+    expect(await anna.status('DELETE', segment)).toBe(kind === 'static' ? 404 : 204);
+  },
+);
+
 describe.each(BOTH)('%s', (path) => {
   it('has the content, the size and the joint ETag of its segments', async () => {
     const { headers, body } = await anna.request('GET', path);

@@ -10,6 +10,7 @@ import type { DeletionLabel } from '../../core/moves.ts';
 import type { VersionId } from '../../core/versions.ts';
 import { hasOwnerRole, type RequestContext } from '../context.ts';
 import { SegmentRemoval } from './own-segments.ts';
+import { refuseNeededSegment } from './reused-segments.ts';
 
 const PARALLEL_LOOKUPS = 16;
 
@@ -22,6 +23,7 @@ export async function withOwnSegments<Result>(
   remove: () => Promise<Result>,
 ): Promise<Result> {
   const { core, resource, found } = context;
+  if (deletion === undefined && version === undefined) await refuseNeededSegment(context);
   if (deletion === undefined || !hasOwnerRole(context)) return remove();
   const removal = new SegmentRemoval(context, resource);
   const record = version === undefined ? found.object : await core.index.findVersion({ ...resource, version });

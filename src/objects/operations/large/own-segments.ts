@@ -89,11 +89,11 @@ export class SegmentUse {
     return true;
   }
 
-  async scan(container: string): Promise<void> {
+  async scan(container: string, exceptName?: string): Promise<void> {
     const { context, bucket } = this;
     const place = { account: bucket.account, container };
     for await (const row of scanVersions(context.core, place, { prefix: '' })) {
-      if (!row.isDynamic && row.sloEtag === undefined) continue;
+      if ((!row.isDynamic && row.sloEtag === undefined) || row.name === exceptName) continue;
       const manifest = await context.core.index.findVersion({ ...place, name: row.name, version: numberOf(row) });
       if (manifest === null || !isManifest(manifest)) continue;
       const needs = row.isLatest || container !== bucket.container ? this.present : this.past;

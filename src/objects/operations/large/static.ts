@@ -22,6 +22,7 @@ import { getOwnContent } from '../own-content.ts';
 import { takeTurn } from '../pacing.ts';
 import { ObjectError, type ObjectErrorReason } from '../types.ts';
 import { StaticReach } from './reach.ts';
+import { ReusedSegments } from './reused-segments.ts';
 import { entriesOf } from './segments.ts';
 
 const PARALLEL_REQUESTS = 16;
@@ -182,9 +183,11 @@ export async function deleteWithSegments(
   };
   const { account } = context.resource;
   const levels = await collectLevels(context, manifest, outcome.problems);
+  const reused = new ReusedSegments(context, context.resource);
   for (const level of levels.reverse()) {
     if (outcome.problems.length > 0) return outcome;
-    await forEachBounded(level, PARALLEL_REQUESTS, (path) => {
+    await forEachBounded(level, PARALLEL_REQUESTS, async (path) => {
+      if (await reused.isNeeded(path)) return;
       const opened = openOther(context, 'write', { account, ...path }, 's3:DeleteObject');
       return remove(
         path,
