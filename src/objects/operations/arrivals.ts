@@ -1,6 +1,7 @@
 /** The gateway's side of copies and moves of hidden content. `readers/arrivals.ts` has the rule. */
 import type { Commit } from '../calls.ts';
 import type { Metadata } from '../core/copies.ts';
+import type { ObjectKey } from '../core/keys.ts';
 import { manifestBucketOf } from '../core/manifests.ts';
 import { numberOf } from '../core/versions.ts';
 import { findExposure, type NameAccess, sourcesAt } from '../readers/arrivals.ts';
@@ -12,6 +13,9 @@ import { sharingOfWrite } from './effects.ts';
 import { findHiddenManifests } from './large/hidden-manifests.ts';
 import type { ObjectContext } from './objects.ts';
 import { ObjectError } from './types.ts';
+
+/** rclone stores segments in this folder of the manifest's bucket, if it must not use a second bucket. */
+const SEGMENTS_FOLDER = '.file-segments/';
 
 interface CopyTerms {
   /** The source is an old version. */
@@ -34,7 +38,7 @@ export async function protectSource(
   const record = found.object;
   // A snapshot in the virtual container has no record and no share.
   if (record === null) return {};
-  if ([resource, target.resource].some(({ container }) => manifestBucketOf(container) !== null))
+  if ((placeOfManifest(resource) ?? placeOfManifest(target.resource)) !== null)
     await refuseSegmentExposure(source, target);
   if (!(await core.authentication.supports(principal.identity, 'unaskedReaders'))) {
     if (found.container?.hasShares && isFile(resource.name, record)) await refuseExposure(source, target, object);
@@ -46,17 +50,30 @@ export async function protectSource(
   return { origin: { account, container, name, ...(isOld ? { version: numberOf(record) } : file), mayHide } };
 }
 
+/** Returns a name at or below that of a segment's manifest, by the conventions of Swift clients. Null for any other. */
+function placeOfManifest({ account, container, name }: ObjectKey): ObjectKey | null {
+  const bucket = manifestBucketOf(container);
+  if (bucket !== null) return { account, container: bucket, name };
+  return name.startsWith(SEGMENTS_FOLDER) ? { account, container, name: name.slice(SEGMENTS_FOLDER.length) } : null;
+}
+
 /**
- * rclone copies a large object segment by segment, and then stores a new manifest. The name of a new segment begins
- * with that of its manifest, so the shares of the manifest's bucket decide. No share can hide the future manifest.
+ * rclone copies a large object segment by segment, and then stores a new manifest, which no share can hide. The name of
+ * a new segment begins with that of its manifest, so the readers of that name decide.
  */
 async function refuseSegmentExposure(source: ObjectContext, target: ObjectContext): Promise<void> {
-  const container = manifestBucketOf(target.resource.container);
-  const future = container === null ? target : await inspectOther(target, { ...target.resource, container });
-  const { account, name } = future.resource;
-  if (account === source.resource.account && readersOfObject(await locate(future), name).length === 0) return;
-  for await (const key of findHiddenManifests(source))
-    await refuseExposure(await inspectOther(source, key), future, {});
+  const place = placeOfManifest(target.resource);
+  const future = place === null ? target : await inspectOther(target, place);
+  const access = await locate(future);
+  // The link of a file does not cover the names below it.
+  const linked = place === null ? [] : pathsAbove(place.name).filter((path) => access.find(path)?.link);
+  const isForeign = access.account !== source.resource.account;
+  const names = [access.name, ...linked].filter((name) => isForeign || readersOfObject(access, name).length > 0);
+  if (names.length === 0) return;
+  for await (const key of findHiddenManifests(source)) {
+    const manifest = await inspectOther(source, key);
+    for (const name of names) await refuseExposure(manifest, { ...future, resource: { ...future.resource, name } }, {});
+  }
 }
 
 async function refuseExposure(source: ObjectContext, target: ObjectContext, { attributes }: CopyTerms['object']) {

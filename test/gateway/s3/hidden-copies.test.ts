@@ -267,6 +267,9 @@ describe('the requests of rclone over Swift', () => {
       expect([await copy('first-name', 'docs/big'), await copy('first-name', 'docs/big', RCLONE)]).toEqual([409, 403]);
       for (const to of ['docs/hr/big', 'private/big']) expect(await copy('first-name', to)).toBe(201);
       expect(await copy('unrelated', 'docs/big')).toBe(201);
+      await must('PUT', 'bucket/linked', { 'x-object-public': 'true' });
+      expect(await copy('first-name', 'linked/time')).toBe(409);
+      expect(await copy('first-name', '', { destination: 'bucket/.file-segments/docs/big/1' })).toBe(409);
     },
   );
 
