@@ -241,6 +241,22 @@ describe('a restore', () => {
     expect((await owner('GET', '/box/notes/plan')).status).toBe(200);
   });
 
+  it('judges the earlier content of a moved file by the share that the same restore has returned', async () => {
+    const { put, remove, move, moment, restore, owner, read } = await newTrash();
+    await put('copied', 'first');
+    await put('draft/a', 'secret');
+    const at = moment();
+    await remove('copied');
+    await put('copied', 'second');
+    await put('draft/a', 'shared');
+    await move('draft/a', 'final/a');
+    await owner('POST', '/box/final?update', { 'x-object-sharing': 'read=other' });
+    await remove('final/a');
+    const result = await restore(`&at=${at}`);
+    expect([await read('copied'), await read('final/a')]).toEqual(['first', 'shared']);
+    expect(result).toMatchObject({ returned: 1, skipped: [{ name: 'final/a', reason: 'would-expose' }] });
+  });
+
   it("copies a manifest once, and never with another user's rights", async () => {
     const { put, operator, moment, restore, read } = await newTrash();
     await put('part', 'text');

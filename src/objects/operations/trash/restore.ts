@@ -41,7 +41,7 @@ interface Restore extends RestoreOptions {
   /** Infinite for a selected deletion, whose files no later change can confuse. */
   readonly horizon: number;
   readonly rules: readonly LifecycleRule[];
-  /** Returns a name with the shares of its bucket, which it reads once. */
+  /** Returns a name with the shares of its bucket, which it reads once for each call of `restoreRows`. */
   locate(name: string): Promise<Location>;
 }
 
@@ -68,13 +68,12 @@ export async function restoreFromTrash(context: ContainerContext, selection: Tra
   const rules = await lifecycleRulesOf(context);
   const restore = { ...options, rules, locate, horizon: id === undefined ? horizon : Number.POSITIVE_INFINITY };
   const result = new RestoreResult();
-  const run = (rows: readonly Row[]) =>
-    restoreRows(
-      context,
-      rows.filter(({ replacedAtMs }) => replacedAtMs >= sinceMs),
-      restore,
-      result,
-    );
+  const run = (rows: readonly Row[]) => {
+    // The previous rows may have returned a share.
+    names = undefined;
+    const selected = rows.filter(({ replacedAtMs }) => replacedAtMs >= sinceMs);
+    return restoreRows(context, selected, restore, result);
+  };
   const moved = atMs === undefined ? null : new MovedFiles(core, range, atMs);
   const isSecondPass = moved !== null && range.cursor.startsWith(MOVED_FILES);
   if (!isSecondPass) {
