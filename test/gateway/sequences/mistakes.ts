@@ -15,7 +15,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'copy-exposes-hidden-file',
     property: 'reader',
-    seed: 6,
+    seed: 0,
     file: 'src/objects/readers/arrivals.ts',
     from: 'return isHidden(access) ? [{ access }] : [];',
     to: 'return [];',
@@ -31,7 +31,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'restore-ignores-new-readers',
     property: 'reader',
-    seed: 3,
+    seed: 23,
     file: 'src/objects/index/trash/restored-access.ts',
     from: 'if (exposedBy !== null && !terms.mayExpose) return { exposedBy };',
     to: '',
@@ -47,7 +47,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'hiding-spares-inner-shares',
     property: 'revocation',
-    seed: 0,
+    seed: 7,
     file: 'src/objects/sharing/revocation.ts',
     from: 'hides ? pathsAbove(target.name) : [target.name]',
     to: '[target.name]',
@@ -55,7 +55,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'move-replaces-unnamed-file',
     property: 'destruction',
-    seed: 0,
+    seed: 12,
     file: 'src/object-client/objects/replacements.ts',
     from: '|| !isMove || isNamed)',
     to: '|| isMove || isNamed)',
@@ -63,7 +63,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'trash-shows-as-versioning',
     property: 'trash',
-    seed: 1,
+    seed: 0,
     file: 'src/objects/trash/versioning-status.ts',
     from: "record.headers[REQUESTED_HEADER] === 'true'",
     to: 'true',
@@ -71,7 +71,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'trash-stays-at-old-folder',
     property: 'trash',
-    seed: 6,
+    seed: 33,
     file: 'src/objects/index/trash/relocations.ts',
     from: 'const moves = targets.map(',
     to: 'const moves = targets.slice(1).map(',
@@ -79,7 +79,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'answer-includes-members',
     property: 'answer',
-    seed: 0,
+    seed: 2,
     file: 'src/objects/readers/reader-list.ts',
     from: "hasAdminShares ? 'admins' : 'account'",
     to: "'account'",
@@ -95,7 +95,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'revocation-opens-folder',
     property: 'reader',
-    seed: 0,
+    seed: 1,
     file: 'src/objects/sharing/revocation.ts',
     from: 'return isHiding(before) ? before : [NO_GRANT];',
     to: 'return grants;',
