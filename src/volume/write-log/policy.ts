@@ -1,0 +1,48 @@
+/**
+ * Decides whether logging an overwrite pays. It does if the write shares its append with others, and later its
+ * write-home too. A block is *recent* if it was written within the last overlay's worth of small writes.
+ *
+ * Invariant: no decision affects correctness, and each takes constant time and memory.
+ */
+import type { VolumeIo } from '../device.ts';
+
+/** Blocks whose numbers differ by a multiple of this share an entry, and make each other look less recent. */
+const TRACKED_BLOCKS = 4096;
+const MIN_DEPTH = 2;
+const MIN_RECENT_SHARE = 0.75;
+/** A sequential run of this length stays in place, where the store joins its writes. */
+const STREAM_BYTES = 64 * 1024;
+/** The number of writes that each moving average follows. */
+const DEPTH_WINDOW = 16;
+const SHARE_WINDOW = 64;
+
+export class LogPolicy {
+  private readonly blockSizeBytes: number;
+  private readonly minDepth: number;
+  /** Pairs of a block's number and `writtenBytes` after its last write. A volume without small writes has none. */
+  private lastWrites: Float64Array | null = null;
+  private writtenBytes = 0;
+  private meanDepth = 1;
+  private recentShare = 0;
+
+  /** An overwrite on an erasure-coded pool reads its stripe, so even a single writer gains there. */
+  constructor(blockSizeBytes: number, isErasureCoded: boolean) {
+    this.blockSizeBytes = blockSizeBytes;
+    this.minDepth = isErasureCoded ? 0 : MIN_DEPTH;
+  }
+
+  /** Must be called once for each small write. `depth` counts the outstanding changes, including this one. */
+  observe({ offset, length, precedingBytes }: VolumeIo, depth: number, limitBytes: number): boolean {
+    this.lastWrites ??= new Float64Array(2 * TRACKED_BLOCKS).fill(-1);
+    const block = Math.floor(offset / this.blockSizeBytes);
+    const at = 2 * (block % TRACKED_BLOCKS);
+    const isRecent = this.lastWrites[at] === block && this.writtenBytes - this.lastWrites[at + 1]! < limitBytes;
+    this.writtenBytes += length;
+    this.lastWrites[at] = block;
+    this.lastWrites[at + 1] = this.writtenBytes;
+    this.meanDepth += (depth - this.meanDepth) / DEPTH_WINDOW;
+    this.recentShare += (Number(isRecent) - this.recentShare) / SHARE_WINDOW;
+    if (!isRecent || precedingBytes >= STREAM_BYTES) return false;
+    return this.meanDepth >= this.minDepth && this.recentShare >= MIN_RECENT_SHARE;
+  }
+}

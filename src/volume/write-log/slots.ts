@@ -1,0 +1,158 @@
+/**
+ * Places frames in slots, and takes the slots over.
+ *
+ * The header of the volume's log *counts* the slots. A slot is created, then counted, and only then written, so a
+ * counted slot that is missing was lost. A slot is *reusable* once a stored frame has a `start` beyond all its frames.
+ *
+ * Invariant: a slot has one operation in flight, and loses frames only while it is reusable. Once a new owner has
+ * sealed the header and the counted slots, no earlier owner can store a frame.
+ */
+import { ArchipelagoError, EMPTY, SerialQueue } from '../../base/index.ts';
+import { damagedLog, type Frame, type FrameCodec, type FrameHeader, PAGE_BYTES } from './frames.ts';
+
+/**
+ * The slots of one log, for one epoch. Each operation is atomic, and fails with `stale-epoch` on an object that a later
+ * epoch has sealed. After `no-space` it has had no effect. After any other error it may have one, even later. Only
+ * `write` can fail with `no-space`.
+ */
+export interface SlotStore {
+  /** Seals the header, and resolves to its count of slots. It may be repeated. */
+  sealHeader(): Promise<number>;
+  /** Seals a slot and then reads it. Resolves to null if it is missing, and must not create it. */
+  sealAndRead(slot: number): Promise<Uint8Array | null>;
+  /** Creates an empty slot, or seals the one that an earlier owner has created but not counted. */
+  create(slot: number): Promise<void>;
+  setCount(count: number): Promise<void>;
+  /** At position 0 it replaces the slot's content. Any other position is the slot's length. */
+  write(slot: number, position: number, bytes: Uint8Array, evenWhenFull: boolean): Promise<void>;
+}
+
+export interface SlotsOwner {
+  /** The store has refused a write for lack of space. */
+  storeFull(): void;
+  stop(error: ArchipelagoError): void;
+}
+
+interface Slot {
+  readonly index: number;
+  bytes: number;
+  /** The highest sequence number in the slot, or 0. */
+  last: number;
+  isBusy: boolean;
+}
+
+export class Slots {
+  private readonly store: SlotStore;
+  private readonly owner: SlotsOwner;
+  /** A longer slot takes no further frame. */
+  private readonly openBytes: number;
+  private readonly slots: Slot[] = [];
+  /** Counts that overtook each other would uncount a slot. */
+  private readonly creations = new SerialQueue();
+  private counted = 0;
+  private storedStart = 1;
+  private spareSlots = 0;
+  private isTrimming = false;
+  private isStopped = false;
+
+  constructor(store: SlotStore, owner: SlotsOwner, openBytes: number) {
+    this.store = store;
+    this.owner = owner;
+    this.openBytes = openBytes;
+  }
+
+  /** True if more than one empty frame keeps slots from being reused. Void frames do so too. */
+  get retainsFrames(): boolean {
+    return this.slots.reduce((sum, { bytes, last }) => (last < this.storedStart ? sum : sum + bytes), 0) > PAGE_BYTES;
+  }
+
+  /** Seals the log, and resolves to all its frames, in any order. */
+  async takeOver(codec: FrameCodec): Promise<Frame[]> {
+    this.counted = await this.store.sealHeader();
+    const reads = Array.from({ length: this.counted }, (_, index) => this.store.sealAndRead(index));
+    const contents = await Promise.all(reads);
+    // Reads are not fenced. If a later owner has reused slots between them, they show a log that never existed.
+    if (this.counted > 0) await this.store.sealHeader();
+    return contents.flatMap((content, index) => {
+      if (content === null) throw damagedLog(codec.logId, `slot ${index} is missing`);
+      const frames = codec.decode(index, content);
+      const last = frames.reduce((highest, { sequence }) => Math.max(highest, sequence), 0);
+      this.slots.push({ index, bytes: content.byteLength, last, isBusy: false });
+      return frames;
+    });
+  }
+
+  /** Stores a frame, even in a full store: later frames may be stored already, and a gap would void them. */
+  async append({ sequence, start }: FrameHeader, bytes: Uint8Array): Promise<void> {
+    // A frame that needs no earlier one may be the last for long, and would keep a slot of old frames from being freed.
+    const slot = (start < sequence ? this.findOpen() : undefined) ?? this.takeEmpty();
+    const position = slot.bytes;
+    slot.isBusy = true;
+    slot.bytes += bytes.byteLength;
+    slot.last = Math.max(slot.last, sequence);
+    if (slot.index >= this.counted) await this.creations.run(() => this.create(slot.index));
+    try {
+      await this.store.write(slot.index, position, bytes, false);
+    } catch (error) {
+      if (!(error instanceof ArchipelagoError && error.code === 'no-space')) throw error;
+      this.owner.storeFull();
+      await this.store.write(slot.index, position, bytes, true);
+    }
+    slot.isBusy = false;
+  }
+
+  /** Records the `start` of a stored frame, and empties all but `spareSlots` of the reusable slots. */
+  release(storedStart: number, spareSlots: number): void {
+    if (storedStart === this.storedStart && spareSlots === this.spareSlots) return;
+    this.storedStart = storedStart;
+    this.spareSlots = spareSlots;
+    this.trim();
+  }
+
+  stop(): void {
+    this.isStopped = true;
+  }
+
+  private findOpen(): Slot | undefined {
+    return this.slots.find(({ isBusy, bytes }) => !isBusy && bytes > 0 && bytes <= this.openBytes);
+  }
+
+  private isReusable({ isBusy, last }: Slot): boolean {
+    return !isBusy && last < this.storedStart;
+  }
+
+  private takeEmpty(): Slot {
+    let slot = this.slots.find((each) => this.isReusable(each));
+    if (slot === undefined) {
+      slot = { index: this.slots.length, bytes: 0, last: 0, isBusy: false };
+      this.slots.push(slot);
+    }
+    slot.bytes = 0;
+    return slot;
+  }
+
+  private async create(index: number): Promise<void> {
+    if (index > this.counted) throw new ArchipelagoError('unavailable', `slot ${this.counted} could not be created`);
+    await this.store.create(index);
+    await this.store.setCount(index + 1);
+    this.counted = index + 1;
+  }
+
+  /** Empties one slot at a time, so that appends find the others free. */
+  private trim(): void {
+    if (this.isTrimming || this.isStopped) return;
+    const slot = this.slots.filter((each) => each.bytes > 0 && this.isReusable(each))[this.spareSlots];
+    if (slot === undefined) return;
+    this.isTrimming = true;
+    slot.isBusy = true;
+    this.store.write(slot.index, 0, EMPTY, true).then(
+      () => {
+        this.isTrimming = false;
+        slot.isBusy = false;
+        slot.bytes = 0;
+        this.trim();
+      },
+      (error: unknown) => this.owner.stop(ArchipelagoError.from(error, `emptying slot ${slot.index}`)),
+    );
+  }
+}

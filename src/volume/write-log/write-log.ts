@@ -1,0 +1,376 @@
+/**
+ * The write log of one ownership of a volume (ADR 79). A small write is *logged*: it is acknowledged once its frame is
+ * applied, stays in the *overlay*, and goes *home* to the volume below later. Other changes are made *in place*.
+ *
+ * A replay would undo a change in place that overlaps a record. Such a change therefore:
+ *
+ * 1. locks its range against reads, changes and write-homes, and waits for the write-homes in flight;
+ * 2. changes the volume below;
+ * 3. appends a cancel: for its whole range, or after an error only for the records that are home;
+ * 4. unlocks the range and responds.
+ *
+ * Invariant: the volume's content is the volume below, with the frames from the stored `start` on applied in order.
+ * Acknowledgements and reads reflect only that content, and overlapping changes take effect in their order of arrival.
+ */
+import { ArchipelagoError, type BufferPool, type Clock, type Timer } from '../../base/index.ts';
+import type { RecordCipher } from '../../blocker/index.ts';
+import { abandonedError, IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
+import { IoQueue } from '../io-queue.ts';
+import { Appender, FRAMES_IN_FLIGHT, type SentFrame } from './appender.ts';
+import { FrameCodec, type Range } from './frames.ts';
+import { Overlay } from './overlay.ts';
+import { LogPolicy } from './policy.ts';
+import { selectReplay } from './replay.ts';
+import { type SlotStore, Slots } from './slots.ts';
+import type { VolumeBelow } from './volume-below.ts';
+import { LOG_FACTOR, overlaps, WriteHome } from './write-home.ts';
+
+const IDLE_MS = 5000;
+const SIZES = { slotBytes: 4 << 20, frameBytes: 1 << 20, loggedBytes: 32 << 10 };
+/** A cancel of this range only makes the log append a frame. */
+const NO_RANGE: Range = { offset: 0, length: 0 };
+
+export interface WriteLogOptions {
+  readonly logId: number;
+  readonly epoch: number;
+  readonly blockSizeBytes: number;
+  readonly isErasureCoded: boolean;
+  readonly store: SlotStore;
+  readonly below: VolumeBelow;
+  readonly cipher?: RecordCipher | undefined;
+  readonly pool: BufferPool;
+  readonly clock: Clock;
+  /** Runs a callback in a later event loop iteration. */
+  readonly later: (run: () => void) => void;
+  /** Called once when the log stops, before its I/O fails. Only a takeover can continue it. */
+  readonly onStopped: (error: ArchipelagoError) => void;
+  /** The maximum sizes of a slot, a frame and a logged write. */
+  readonly sizes?: typeof SIZES;
+}
+
+type Settle = (error: ArchipelagoError | null) => void;
+
+class Cancel extends VolumeIo {
+  private readonly settle: Settle;
+
+  constructor({ offset, length }: Range, settle: Settle) {
+    super();
+    this.offset = offset;
+    this.length = length;
+    this.settle = settle;
+  }
+
+  done(error: ArchipelagoError | null): void {
+    this.settle(error);
+  }
+}
+
+export class WriteLog {
+  private readonly options: WriteLogOptions;
+  private readonly below: VolumeBelow;
+  private readonly loggedBytes: number;
+  private readonly codec: FrameCodec;
+  private readonly slots: Slots;
+  private readonly appender: Appender;
+  private readonly overlay: Overlay;
+  private readonly homes: WriteHome;
+  private readonly policy: LogPolicy;
+  /** The changes in place that overlap records. */
+  private readonly locks: Range[] = [];
+  /** The first change waits for a lock or for memory, and the others keep their order behind it. */
+  private readonly changes = new IoQueue();
+  /** The policy's decision for the first of `changes`, or null before it is made. */
+  private pays: boolean | null = null;
+  private isStarting = false;
+  private lockedReads: VolumeIo[] = [];
+  private readonly drains: Settle[] = [];
+  private isOpen = false;
+  private limitBytes = 0;
+  private isFull = false;
+  private isIdle = false;
+  private lastLoggedMs = 0;
+  private idleTimer: Timer | null = null;
+  private failure: ArchipelagoError | null = null;
+
+  constructor(options: WriteLogOptions) {
+    const { slotBytes, frameBytes, loggedBytes } = options.sizes ?? SIZES;
+    this.options = options;
+    this.below = options.below;
+    this.loggedBytes = loggedBytes;
+    this.codec = new FrameCodec(options.logId, options.pool, options.cipher);
+    this.slots = new Slots(options.store, this, slotBytes - frameBytes);
+    this.appender = new Appender(this, { ...options, codec: this.codec, slots: this.slots, frameBytes });
+    this.overlay = new Overlay(options.blockSizeBytes, options.pool);
+    this.homes = new WriteHome(this, { ...options, overlay: this.overlay });
+    this.policy = new LogPolicy(options.blockSizeBytes, options.isErasureCoded);
+  }
+
+  /**
+   * Seals and replays the log, also after a handover. It must succeed before any other call but `stop`, and writes
+   * nothing home. `recordedEnd` is the last `end` that the registry has, or 0.
+   */
+  async takeOver(recordedEnd: number): Promise<void> {
+    const stored = await this.slots.takeOver(this.codec);
+    const { start, frames, end } = selectReplay(this.options.logId, stored, recordedEnd);
+    this.overlay.startAt(start);
+    for (const frame of frames) {
+      for (const record of frame.records) if (record.data.byteLength > 0) this.overlay.reserve(record);
+      this.overlay.apply(frame);
+    }
+    this.appender.startAt(end);
+    this.releaseSlots(start);
+    // If only a void frame has this `start`, no recorded end would reveal its loss.
+    if (start > (frames.at(-1)?.start ?? 1)) await this.cancel([NO_RANGE]);
+    if (this.failure !== null) throw this.failure;
+    this.isOpen = true;
+    if (this.isInUse) this.recordActivity();
+  }
+
+  /** The first frame that is not applied. The registry records it, so that a takeover detects lost frames. */
+  get end(): number {
+    return this.appender.end;
+  }
+
+  /** The memory of the overlay. A replay can exceed the limit, because it includes records that are home. */
+  get heldBytes(): number {
+    return this.overlay.heldBytes;
+  }
+
+  /** Set while a block cannot go home. No write is logged meanwhile. */
+  get homeError(): ArchipelagoError | null {
+    return this.homes.error;
+  }
+
+  /** Returns the blocks that the volume below has outdated data for, in any order. */
+  dirtyBlocks(): number[] {
+    const indexes: number[] = [];
+    for (let block = this.overlay.oldest; block !== null; block = block.newer) indexes.push(block.index);
+    return indexes;
+  }
+
+  /** Sets the memory of the overlay. With 0, which is the initial limit, all goes home and nothing is logged. */
+  setLimit(bytes: number): void {
+    this.limitBytes = bytes;
+    this.advance();
+  }
+
+  /** Resumes logging after a full store. A timer must not do that, because each attempt forces some writes. */
+  spaceFreed(): void {
+    this.isFull = false;
+  }
+
+  /** Accepts a read, a write or a zeroing. */
+  submit(io: VolumeIo): void {
+    if (this.failure !== null) this.below.respond(io, this.failure);
+    else if (io.kind === IO_READ) this.read(io);
+    else {
+      this.changes.push(io);
+      this.startChanges();
+    }
+  }
+
+  /**
+   * Resolves when the volume below has all logged data, and a replay would apply nothing. No write is logged meanwhile.
+   * If it rejects, the log keeps its data.
+   */
+  drain(): Promise<void> {
+    if (this.failure !== null) return Promise.reject(this.failure);
+    return new Promise((resolve, reject) => {
+      this.drains.push((error) => (error === null ? resolve() : reject(error)));
+      this.homes.endDelay();
+      this.advance();
+    });
+  }
+
+  /** Ends the log, and fails the I/O that it holds. The volume below must still complete its operations in flight. */
+  stop(error: ArchipelagoError): void {
+    if (this.failure !== null) return;
+    this.failure = error;
+    this.idleTimer?.cancel();
+    this.homes.endDelay();
+    this.slots.stop();
+    this.options.onStopped(error);
+    const held = [...this.appender.stop(), ...this.lockedReads.splice(0)];
+    for (let io = this.changes.shift(); io !== null; io = this.changes.shift()) held.push(io);
+    for (const io of held) this.complete(io, error);
+    this.endDrains(error);
+  }
+
+  // ---- for the appender, the slots and the write-homes ----
+
+  get oldestNeeded(): number {
+    return this.overlay.oldest?.since?.sequence ?? Infinity;
+  }
+
+  applied(frame: SentFrame): void {
+    this.overlay.apply(frame);
+    this.overlay.expire(frame.start);
+    this.releaseSlots(frame.start);
+    for (const record of frame.records) this.complete(record, null);
+    this.advance();
+  }
+
+  storeFull(): void {
+    this.isFull = true;
+  }
+
+  isLocked(range: Range): boolean {
+    for (const lock of this.locks) if (overlaps(lock, range)) return true;
+    return false;
+  }
+
+  homeEnded(error: ArchipelagoError | null): void {
+    if (error !== null) this.endDrains(error);
+    this.advance();
+  }
+
+  // ---- reads ----
+
+  private read(io: VolumeIo): void {
+    if (this.isLocked(io)) {
+      this.lockedReads.push(io);
+      return;
+    }
+    const dirty = this.overlay.isEmpty ? null : this.overlay.dirtyIn(io);
+    if (dirty === null || dirty.length === 0) this.below.passOn(io);
+    else if (dirty[0]?.length !== io.length) void this.readThrough(io, dirty);
+    else {
+      this.overlay.copy(io.offset, io.data);
+      this.below.respond(io, null);
+    }
+  }
+
+  /** The pieces are copied first: they may go home and leave the overlay after the volume below was read. */
+  private async readThrough(io: VolumeIo, dirty: readonly Range[]): Promise<void> {
+    const { pieces, buffer } = this.overlay.copyOf(dirty);
+    const error = await this.execute(io);
+    if (io.hole) io.data.fill(0);
+    io.hole = false;
+    for (const { offset, data } of pieces) io.data.set(data, offset - io.offset);
+    this.options.pool.release(buffer);
+    this.below.respond(io, error);
+  }
+
+  // ---- changes ----
+
+  private get isLogging(): boolean {
+    return this.limitBytes > 0 && !this.isFull && this.drains.length === 0 && this.homes.error === null;
+  }
+
+  private get hasRoom(): boolean {
+    const { overlay, limitBytes } = this;
+    return overlay.heldBytes < limitBytes && overlay.logBytesOf(overlay.oldest) < limitBytes * LOG_FACTOR;
+  }
+
+  /** Changes wait for memory here and not in the appender, where they would block the cancel that frees it. */
+  private startChanges(): void {
+    // A response can submit the next I/O. The outer loop continues with it.
+    if (this.isStarting) return;
+    this.isStarting = true;
+    for (let io = this.changes.first; io !== null && !this.isLocked(io); io = this.changes.first) {
+      const isLogged = this.shouldLog(io);
+      if (isLogged && !this.hasRoom) break;
+      this.changes.shift();
+      this.pays = null;
+      if (io.isAbandoned()) this.below.respond(io, abandonedError());
+      else if (isLogged) this.log(io);
+      else if (this.overlay.isEmpty || !this.overlay.isRecorded(io)) this.below.passOn(io);
+      else void this.overwriteRecords(io);
+    }
+    this.isStarting = false;
+  }
+
+  private shouldLog(io: VolumeIo): boolean {
+    if (io.kind !== IO_WRITE || io.length === 0 || io.length > this.loggedBytes || !this.isLogging) return false;
+    this.pays ??= this.policy.observe(io, this.below.changesInFlight, this.limitBytes);
+    return (this.pays || this.overlay.isRecorded(io) || this.below.changesEntry(io)) && !this.below.isDamaged(io);
+  }
+
+  private log(write: VolumeIo): void {
+    this.overlay.reserve(write);
+    this.appender.add(write);
+    this.recordActivity();
+  }
+
+  private async overwriteRecords(io: VolumeIo): Promise<void> {
+    const range = { offset: io.offset, length: io.length };
+    this.locks.push(range);
+    await this.homes.settled(range);
+    const error = this.failure ?? (await this.execute(io));
+    const cancelError = await (error === null ? this.cancel([range]) : this.cancelHomeRecords(range));
+    this.locks.splice(this.locks.indexOf(range), 1);
+    this.below.respond(io, error ?? cancelError);
+    const reads = this.lockedReads;
+    this.lockedReads = [];
+    for (const read of reads) this.submit(read);
+    this.advance();
+  }
+
+  /**
+   * A failed change may have written a part of its range. Dirty sectors hide that part, but elsewhere reads would
+   * return it until a replay undid it.
+   */
+  private async cancelHomeRecords(range: Range): Promise<ArchipelagoError | null> {
+    // Earlier writes to the range become dirty only when they are applied.
+    if (this.overlay.reservedPages > 0) await this.cancel([NO_RANGE]);
+    return this.cancel(this.overlay.recordedHomeIn(range));
+  }
+
+  private async cancel(ranges: readonly Range[]): Promise<ArchipelagoError | null> {
+    if (this.failure !== null) return this.failure;
+    const append = (range: Range) => new Promise((settle: Settle) => this.appender.add(new Cancel(range, settle)));
+    return (await Promise.all(ranges.map(append))).at(-1) ?? null;
+  }
+
+  private execute(io: VolumeIo): Promise<ArchipelagoError | null> {
+    return this.below.execute(io).then(
+      () => null,
+      (error: unknown) => ArchipelagoError.from(error, `I/O at byte ${io.offset}`),
+    );
+  }
+
+  private complete(io: VolumeIo, error: ArchipelagoError | null): void {
+    if (io instanceof Cancel) io.done(error);
+    else this.below.respond(io, error);
+  }
+
+  // ---- background work ----
+
+  private get isInUse(): boolean {
+    return !this.overlay.isEmpty || this.slots.retainsFrames;
+  }
+
+  /** Starts all that a change of state may have made possible. */
+  private advance(): void {
+    this.startChanges();
+    if (!this.isOpen || this.failure !== null) return;
+    const isEmptying = this.isIdle || !this.isLogging;
+    this.homes.startDue(isEmptying ? 0 : this.limitBytes);
+    if (!isEmptying || this.overlay.heldBytes > 0 || !this.appender.isIdle) return;
+    // Records that are home are replayed until a frame with a later `start` is stored.
+    if (this.isInUse) void this.cancel([NO_RANGE]);
+    else this.endDrains(null);
+  }
+
+  private endDrains(error: ArchipelagoError | null): void {
+    for (const settle of this.drains.splice(0)) settle(error);
+  }
+
+  private releaseSlots(storedStart: number): void {
+    this.slots.release(storedStart, this.overlay.isEmpty ? 0 : FRAMES_IN_FLIGHT);
+  }
+
+  private recordActivity(): void {
+    this.isIdle = false;
+    this.lastLoggedMs = this.options.clock.nowMs();
+    this.idleTimer ??= this.options.clock.setTimer(IDLE_MS, this.checkIdle);
+  }
+
+  private readonly checkIdle = (): void => {
+    const { clock } = this.options;
+    const restMs = this.lastLoggedMs + IDLE_MS - clock.nowMs();
+    this.isIdle = restMs <= 0;
+    this.idleTimer = this.isIdle ? null : clock.setTimer(restMs, this.checkIdle);
+    if (this.isIdle) this.advance();
+  };
+}
