@@ -22,6 +22,7 @@ import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
 import { VOLUME_AGED } from './volume/aged.ts';
 import { VOLUME } from './volume/scenario.ts';
+import { WRITE_LOG } from './write-log/scenario.ts';
 import { WRITERS } from './writers/scenario.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -49,6 +50,7 @@ export const SCENARIOS: readonly Scenario[] = [
   OWNERSHIP_CACHED,
   MODEL_STANDBY,
   WRITERS,
+  WRITE_LOG,
 ];
 
 export function scenarioOf(name: string): Scenario {
