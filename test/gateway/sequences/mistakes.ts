@@ -111,7 +111,7 @@ export const MISTAKES: readonly Mistake[] = [
   {
     name: 'segments-skip-the-trash',
     property: 'trash',
-    seed: 5,
+    seed: 63,
     file: 'src/objects/index/trash/retentions.ts',
     from: 'if (keptMs(step, place) >= wantedMs) return;',
     to: 'return;',
