@@ -19,6 +19,8 @@ it('each operation of each client has succeeded', async ({ annotate }) => {
     `${passed.length} sequences, ${steps.length} operations (${succeeded.length} not refused), ` +
       `${total('probes')} judged requests, ${total('restores')} trial restores`,
   );
-  const all = Object.entries(CLIENTS).flatMap(([via, client]) => Object.keys(client).map((kind) => `${kind} via ${via}`));
+  const all = Object.entries(CLIENTS).flatMap(([via, client]) =>
+    Object.keys(client).map((kind) => `${kind} via ${via}`),
+  );
   expect(all.filter((each) => !succeeded.includes(each))).toEqual([]);
 });

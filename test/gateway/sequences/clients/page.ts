@@ -53,7 +53,9 @@ async function upload({ kind, by, path, content }: Step<'upload' | 'upload-besid
   );
   queue.add(folder, sources);
   await idle.promise;
-  for (const { error } of queue.byState.failed) throw error;
+  // The page words its own refusals as plain errors.
+  for (const { error } of queue.byState.failed)
+    throw error instanceof Error && error.constructor === Error ? new Refusal(error.message) : error;
 }
 
 async function transfer(step: Step<'copy' | 'move'>, site: Site): Promise<void> {
