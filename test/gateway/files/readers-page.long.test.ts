@@ -170,7 +170,7 @@ requireTools(['chromium'])('the readers of files in the page', () => {
     const { site, open, bobsFiles } = await startTeam();
     const page = await open('');
     await rowOf(page, 'note').dragTo(rowOf(page, 'team'));
-    await see(page, 'This would give access to anyone with the link and the admins of other.');
+    await see(page, 'This would give access to anyone with the link and other.');
     await inspect(page, 'readers-drag');
     await press(page, 'Cancel');
     await rowOf(page, 'note').dragTo(rowOf(page, 'own'));
