@@ -36,6 +36,7 @@ export type {
   ObjectRange,
   RecordCipher,
   RemovalResult,
+  SlotStore,
   StatusRecordStore,
   StoreKind,
   StoreStatus,

@@ -8,6 +8,7 @@ import { batches } from './batches.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './errors.ts';
 import { backupPartsInMemory } from './memory-backup-parts.ts';
 import { SparseBytes } from './memory-object.ts';
+import { type LogWithSlots, MemorySlots } from './memory-slots.ts';
 import { createThenWrite, readEachRange } from './ranges.ts';
 import type {
   BlockObject,
@@ -17,6 +18,7 @@ import type {
   ObjectName,
   ObjectRange,
   RemovalResult,
+  SlotStore,
   StoreStatus,
   StoreWaiter,
   Takeover,
@@ -57,7 +59,7 @@ interface StoredSegment {
   length: number;
 }
 
-interface StoredLog {
+interface StoredLog extends LogWithSlots {
   epoch: Epoch;
   /** The log is sealed for the owners of lower epochs. */
   sealedBelow: number;
@@ -124,7 +126,15 @@ class MemoryStore implements NodeStore {
       let log = this.logs.get(volume);
       const from = log?.epoch ?? null;
       if (log === undefined) {
-        log = { epoch, sealedBelow: 0, header: null, segments: new Map(), open: new Set() };
+        log = {
+          epoch,
+          sealedBelow: 0,
+          header: null,
+          segments: new Map(),
+          slots: new Map(),
+          slotCount: 0,
+          open: new Set(),
+        };
         this.logs.set(volume, log);
       }
       if (log.epoch > epoch) throw superseded(volume, epoch, log.epoch);
@@ -229,7 +239,10 @@ class MemoryStore implements NodeStore {
   }
 
   removeLog(volume: VolumeId): Promise<void> {
-    return this.promise(() => void this.logs.delete(volume));
+    return this.promise(() => {
+      this.logs.get(volume)?.slots.clear();
+      this.logs.delete(volume);
+    });
   }
 
   objectExists(name: ObjectName): Promise<boolean> {
@@ -269,6 +282,7 @@ class MemoryVolumeStore implements VolumeStore {
   readonly volume: VolumeId;
   readonly epoch: Epoch;
   readonly store: MemoryStore;
+  readonly slots: SlotStore;
   private readonly log: StoredLog;
   private readonly dirty = new Set<StoredObject>();
   private failure: ArchipelagoError | null = null;
@@ -281,6 +295,11 @@ class MemoryVolumeStore implements VolumeStore {
     this.volume = volume;
     this.epoch = epoch;
     this.log = log;
+    this.slots = new MemorySlots(this, log);
+  }
+
+  get isLogRemoved(): boolean {
+    return this.store.logs.get(this.volume) !== this.log;
   }
 
   /** True if operations run synchronously, without allocating a closure. */
@@ -394,11 +413,11 @@ class MemoryVolumeStore implements VolumeStore {
     return false;
   }
 
-  private async promise(operation: () => void): Promise<void> {
+  async promise<Result>(operation: () => Result): Promise<Result> {
     if (this.failure !== null) throw this.failure;
     this.inFlight++;
     try {
-      await this.store.promise(operation);
+      return await this.store.promise(operation);
     } finally {
       this.ended();
     }

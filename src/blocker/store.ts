@@ -6,7 +6,7 @@
  *   find that generation live.
  * - **Map pages**, named (generation, sequence), are immutable once written.
  * - The **volume log** of each volume consists of a small header, which is replaced atomically, and a journal of
- *   numbered segments.
+ *   numbered segments. On some drivers it can also have the slots of a write log.
  *
  * A store also holds one small status record per node, which lets a node detect that its local state has been lost or
  * rolled back, and the registry backup.
@@ -121,6 +121,27 @@ export interface JournalSegment {
 }
 
 /**
+ * The slots of one write log (ADR 79), for one epoch. The store neither interprets nor encrypts their content.
+ *
+ * Each operation is atomic, and fails with `stale-epoch` on an object that a later epoch has sealed. After `no-space`
+ * it has had no effect. After any other error it may have one, even later. Only `write` can fail with `no-space`.
+ */
+export interface SlotStore {
+  /** Seals the header, and resolves to its count of slots. It may be repeated. */
+  sealHeader(): Promise<number>;
+  /** Seals a slot and then reads it. Resolves to null if it is missing, and must not create it. */
+  sealAndRead(slot: number): Promise<Uint8Array | null>;
+  /** Creates the first uncounted slot, empty, or seals it if an earlier owner has created it. */
+  create(slot: number): Promise<void>;
+  setCount(count: number): Promise<void>;
+  /**
+   * At position 0 it replaces the slot's content. Any other position is the slot's length. A missing slot fails with
+   * `stale-epoch`, as a removed log does. The store owns `bytes` until the promise settles.
+   */
+  write(slot: number, position: number, bytes: Uint8Array, evenWhenFull: boolean): Promise<void>;
+}
+
+/**
  * The operations of a volume's owner under one epoch. An error in `sync` or `writeHeader` that leaves durability
  * unknown is fatal for the `VolumeStore`: all later calls fail with `io-error`, and the volume must be taken over under
  * a new epoch.
@@ -135,6 +156,8 @@ export interface VolumeStore {
   readonly isExact?: boolean;
   /** True if a fence is one small operation, and copies no data. */
   readonly hasCheapFence?: boolean;
+  /** Absent in a directory store. A volume must use `OpenLog.openSlots`, which also records them in the header. */
+  readonly slots?: SlotStore;
   object(generation: Generation, index: number): WritableBlockObject;
   /**
    * Declares that no owner will ever change an object of a lower generation, so that what this owner has cached of them
@@ -495,7 +518,7 @@ export interface BlockStore {
   hold?(names: Iterable<ObjectName>): ObjectHold;
   /** Closes cached descriptors that are idle. A removed object occupies space as long as any process has it open. */
   closeIdle(): void;
-  /** Removes the log of a volume that has been deleted from the registry. */
+  /** Removes the log of a volume that has been deleted from the registry, with its slots. */
   removeLog(volume: VolumeId): Promise<void>;
   /** Returns true if the block object exists. This is for verification, not for the data path. */
   objectExists(name: ObjectName): Promise<boolean>;

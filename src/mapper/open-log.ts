@@ -6,7 +6,7 @@
  * The code between two awaits is atomic.
  */
 import { ArchipelagoError, assert, type Generation, type PageRef, SerialQueue, settleAll } from '../base/index.ts';
-import type { Takeover, VolumeStore } from '../blocker/index.ts';
+import type { SlotStore, Takeover, VolumeStore } from '../blocker/index.ts';
 import type { CheckpointPage } from './core/checkpoint.ts';
 import { encodeHeader } from './core/header.ts';
 import { applyGenerations, isLive, isUnclean, type LiveState, NO_GENERATIONS, regionsOf } from './core/live.ts';
@@ -81,6 +81,8 @@ export abstract class OpenLog<Change extends ContentChange> {
   /** The stored header needs no segments below this one. */
   private droppable: number | null = null;
   private hasHeader: boolean;
+  /** The stored header has `hasSlots`. */
+  private isSlotsFlagStored: boolean;
   private checkpointWanted = false;
   /** Nothing was recorded since a drain, so the next owner may be using the next page ids. */
   private isDrained = false;
@@ -92,6 +94,7 @@ export abstract class OpenLog<Change extends ContentChange> {
     this.store = options.takeover.store;
     this.hasHeader = options.takeover.header !== null;
     this.live = found.header;
+    this.isSlotsFlagStored = this.live.hasSlots === true;
     this.lowestStoredLive = found.header.liveGenerations[0];
     this.durableEnd = new DurableEnd(options.ends ?? null, options.log);
     this.journal = new OpenJournal(options, found, content, {
@@ -207,6 +210,29 @@ export abstract class OpenLog<Change extends ContentChange> {
   /** The snapshot roots whose data the content still has after merges, oldest first. */
   get contentRoots(): readonly PageRef[] {
     return this.live.contentRoots ?? [];
+  }
+
+  /**
+   * Returns the slots for a write log, or null if the store has none. Creating one requires feature level 8: it first
+   * stores a header that older programs refuse, because they would serve the volume without its logged writes.
+   */
+  openSlots(): SlotStore | null {
+    const { slots } = this.store;
+    if (slots === undefined) return null;
+    return {
+      sealHeader: () => slots.sealHeader(),
+      sealAndRead: (slot) => slots.sealAndRead(slot),
+      create: (slot) => this.storeSlotsFlag().then(() => slots.create(slot)),
+      setCount: (count) => slots.setCount(count),
+      write: (slot, position, bytes, evenWhenFull) => slots.write(slot, position, bytes, evenWhenFull),
+    };
+  }
+
+  private async storeSlotsFlag(): Promise<void> {
+    if (this.isSlotsFlagStored) return;
+    this.live = { ...this.live, hasSlots: true };
+    await this.checkpoint();
+    this.isSlotsFlagStored = true;
   }
 
   /** Records that all block objects of unclean generations that the map references are fenced. */

@@ -1,5 +1,6 @@
 import { openMemoryStore } from '../../src/blocker/index.ts';
 import { blockStoreContract } from '../contract/block-store.ts';
+import { blockStoreSlotContract } from '../contract/block-store-slots.ts';
 
 const open = async (store: ReturnType<typeof openMemoryStore>) => ({
   first: store,
@@ -13,3 +14,5 @@ blockStoreContract('memory', () => open(openMemoryStore()), { guardsObjects: tru
 blockStoreContract('memory, deferred', () => open(openMemoryStore({ defer: (run) => void setImmediate(run) })), {
   guardsObjects: true,
 });
+
+blockStoreSlotContract('memory', () => open(openMemoryStore()));

@@ -1,10 +1,11 @@
 /** Planted bugs of the write-log scenario. Each omits one of the rules in ADR 79. */
 import type { ArchipelagoError } from '../../../src/base/index.ts';
+import type { SlotStore } from '../../../src/blocker/index.ts';
 import { IO_READ, VolumeIo } from '../../../src/volume/index.ts';
 import type { SentFrame } from '../../../src/volume/write-log/appender.ts';
 import { type Frame, PAGE_BYTES, type Range } from '../../../src/volume/write-log/frames.ts';
 import type { LoggedBlock, Overlay, Piece } from '../../../src/volume/write-log/overlay.ts';
-import type { SlotStore, Slots } from '../../../src/volume/write-log/slots.ts';
+import type { Slots } from '../../../src/volume/write-log/slots.ts';
 import type { VolumeBelow } from '../../../src/volume/write-log/volume-below.ts';
 import type { WriteLog } from '../../../src/volume/write-log/write-log.ts';
 import type { PlantedBug } from '../scenario.ts';

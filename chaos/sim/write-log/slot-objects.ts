@@ -3,7 +3,7 @@
  * Operations arrive in any order. One that fails may have been executed, or may still arrive.
  */
 import type { ArchipelagoError } from '../../../src/base/index.ts';
-import type { SlotStore } from '../../../src/volume/write-log/slots.ts';
+import type { SlotStore } from '../../../src/blocker/index.ts';
 import { injected, type Process, type World } from './world.ts';
 
 interface Guarded {

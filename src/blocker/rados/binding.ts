@@ -35,6 +35,8 @@ export const REMOVE = 512;
 export const SET_SEGMENTS = 1024;
 /** Runs the mutation even in a full pool, although it consumes space. */
 export const EVEN_WHEN_FULL = 2048;
+/** Stores the data as the attribute `slots`. */
+export const SET_SLOTS = 4096;
 
 /** Object kinds. A kind and two numbers name an object. */
 export const BLOCK = 0;
@@ -45,10 +47,13 @@ export const JOURNAL = 3;
 export const SUPERBLOCK = 4;
 export const NOTE = 5;
 export const COPY = 6;
+/** A slot of a write log. */
+export const WRITES = 7;
 
 /** The extended attributes of a header object. */
 export const EPOCH_ATTRIBUTE = 0;
 export const SEGMENTS_ATTRIBUTE = 1;
+export const SLOTS_ATTRIBUTE = 2;
 
 export const MAPS_POOL = 0;
 export const BLOCKS_POOL = 1;

@@ -20,7 +20,7 @@ let lastListing = 0;
 
 const OBJECT_NAME = /^block\.([0-9a-f]{16})\.([0-9a-f]{8,})$/;
 const PAGE_NAME = /^page\.([0-9a-f]{16})\.([0-9a-f]{16})$/;
-const LOG_NAME = /^(?:header\.([0-9a-f]{16})|journal\.([0-9a-f]{16})\.[0-9a-f]{8})$/;
+const LOG_NAME = /^(?:header\.([0-9a-f]{16})|(?:journal|writes)\.([0-9a-f]{16})\.[0-9a-f]{8})$/;
 
 export async function* listNames(
   client: RadosClient,

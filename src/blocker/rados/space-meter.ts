@@ -2,10 +2,10 @@
 import type { VolumeId } from '../../base/index.ts';
 import type { SpaceMeter } from '../space-meter.ts';
 import type { VolumeLog } from '../store.ts';
-import { BLOCK, HEADER, JOURNAL, PAGE } from './binding.ts';
+import { BLOCK, HEADER, JOURNAL, PAGE, WRITES } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
-import { readList } from './volume-log.ts';
+import { possibleSlots, readList, segmentsIn } from './volume-log.ts';
 
 const NOT_SUPPORTED = -95;
 
@@ -21,7 +21,9 @@ export function radosSpaceMeter(
     overheadOf: async () => 0,
     async sizeOfLog(volume) {
       let bytes = await sizeOf(HEADER, volume, 0);
-      for (const segment of await readList(client, volume)) bytes += await sizeOf(JOURNAL, volume, segment);
+      const listed = await readList(client, volume);
+      for (const segment of segmentsIn(listed)) bytes += await sizeOf(JOURNAL, volume, segment);
+      for (const slot of await possibleSlots(client, volume, listed)) bytes += await sizeOf(WRITES, volume, slot);
       return bytes;
     },
     peekLog,

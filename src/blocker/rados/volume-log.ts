@@ -10,6 +10,8 @@
  *
  * A seal without a takeover must leave the header's epoch to its owner. It is the empty object
  * `journal.<volume>.ffffffff`, which is never listed. The log is sealed for all epochs below that object's.
+ *
+ * The list ends with `SLOTS_MARK` if the log may have the slots of `slots.ts`. Other logs need no operation for slots.
  */
 import { ArchipelagoError, type Epoch, type VolumeId, viewOf } from '../../base/index.ts';
 import { volumeText } from '../errors.ts';
@@ -23,8 +25,10 @@ import {
   JOURNAL,
   REMOVE,
   SEGMENTS_ATTRIBUTE,
+  SLOTS_ATTRIBUTE,
   STAMP,
   SUCCEED,
+  WRITES,
 } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { EXISTS, MISSING, NO_DATA, radosError, STALE, staleEpoch } from './errors.ts';
@@ -32,15 +36,21 @@ import { EXISTS, MISSING, NO_DATA, radosError, STALE, staleEpoch } from './error
 /** Headers and segments are read in chunks of this size. */
 const PIECE_BYTES = 256 * 1024;
 const MAX_SEGMENTS = 4096;
+/** A higher count is damage: so many slots would hold 256 GiB. */
+const MAX_SLOTS = 65_536;
 const READ_ATTEMPTS = 8;
 const SEAL_SEGMENT = 0xffff_ffff;
+/** An entry of the segment list that is no segment. */
+export const SLOTS_MARK = 0xffff_fffe;
+
+export const segmentsIn = (listed: readonly number[]): number[] => listed.filter((entry) => entry !== SLOTS_MARK);
 
 export interface StoredLog {
   /** The epoch of the owner that last created or sealed the log; null if there was no log. */
   readonly epoch: Epoch | null;
   readonly header: Uint8Array | null;
   readonly segments: readonly JournalSegment[];
-  /** All listed segments, ascending. */
+  /** The segment list, ascending. */
   readonly listed: readonly number[];
 }
 
@@ -48,7 +58,7 @@ export interface StoredLog {
 export async function sealAndReadLog(client: RadosClient, volume: VolumeId, epoch: Epoch): Promise<StoredLog> {
   const before = await sealHeader(client, volume, epoch);
   const listed = await readList(client, volume);
-  await Promise.all(listed.map((segment) => sealSegment(client, volume, segment, epoch)));
+  await Promise.all(segmentsIn(listed).map((segment) => sealOrCreate(client, JOURNAL, volume, segment, epoch)));
   const header = await readObject(client, HEADER, volume, 0);
   return { epoch: before, header: contentOf(header), segments: await readSegments(client, volume, listed), listed };
 }
@@ -57,7 +67,7 @@ export async function sealAndReadLog(client: RadosClient, volume: VolumeId, epoc
 export async function sealLog(client: RadosClient, volume: VolumeId, below: Epoch): Promise<void> {
   try {
     const epoch = await readEpoch(client, volume);
-    if (epoch !== null && epoch < below) await sealSegment(client, volume, SEAL_SEGMENT, below);
+    if (epoch !== null && epoch < below) await sealOrCreate(client, JOURNAL, volume, SEAL_SEGMENT, below);
   } catch (error) {
     // The log is sealed for a higher epoch already, or its header has lost the epoch, which fails every check.
     if (!(error instanceof ArchipelagoError && (error.code === 'stale-epoch' || error.code === 'corrupt'))) throw error;
@@ -107,9 +117,12 @@ export async function readLog(client: RadosClient, volume: VolumeId): Promise<St
   );
 }
 
-/** Removes the header, the segments and the seal, regardless of their epoch. */
+/** Removes the header, the segments, the slots and the seal, regardless of their epoch. */
 export async function removeLog(client: RadosClient, volume: VolumeId): Promise<void> {
-  for (const segment of await readList(client, volume)) await removeObject(client, JOURNAL, volume, segment, volume);
+  const listed = await readList(client, volume);
+  for (const slot of await possibleSlots(client, volume, listed))
+    await removeObject(client, WRITES, volume, slot, volume);
+  for (const segment of segmentsIn(listed)) await removeObject(client, JOURNAL, volume, segment, volume);
   await removeObject(client, HEADER, volume, 0, volume);
   // In the other order the log would be unsealed for a moment. In this one, a crash can leave an empty object behind.
   await removeObject(client, JOURNAL, volume, SEAL_SEGMENT, volume);
@@ -157,16 +170,24 @@ async function sealHeader(client: RadosClient, volume: VolumeId, epoch: Epoch): 
   }
 }
 
-async function sealSegment(client: RadosClient, volume: VolumeId, segment: number, epoch: Epoch): Promise<void> {
+/** Seals a segment or a slot. A missing one is created empty. */
+export async function sealOrCreate(
+  client: RadosClient,
+  kind: number,
+  volume: VolumeId,
+  number: number,
+  epoch: Epoch,
+): Promise<void> {
+  const [whole, part] = kind === JOURNAL ? ['the journal', 'a journal segment'] : ['the write log', `slot ${number}`];
   for (;;) {
-    const sealed = await mutateLog(client, JOURNAL, volume, segment, epoch, GUARD | STAMP);
+    const sealed = await mutateLog(client, kind, volume, number, epoch, GUARD | STAMP);
     if (sealed >= 0) return;
     if (sealed === STALE) throw staleEpoch(volume, epoch);
-    if (sealed !== MISSING) throw radosError(sealed, `sealing the journal of ${volumeText(volume)}`);
-    const created = await mutateLog(client, JOURNAL, volume, segment, epoch, CREATE_EXCLUSIVE | STAMP);
+    if (sealed !== MISSING) throw radosError(sealed, `sealing ${whole} of ${volumeText(volume)}`);
+    const created = await mutateLog(client, kind, volume, number, epoch, CREATE_EXCLUSIVE | STAMP);
     if (created >= 0) return;
-    // If another owner created the segment first, the next iteration seals it like any other.
-    if (created !== EXISTS) throw radosError(created, `creating a journal segment of ${volumeText(volume)}`);
+    // If another owner created the object first, the next iteration seals it like any other.
+    if (created !== EXISTS) throw radosError(created, `creating ${part} of ${volumeText(volume)}`);
   }
 }
 
@@ -194,12 +215,31 @@ function mutateLog(
   });
 }
 
-/** Returns the segments listed in a volume's header. The result is empty if there is no header or no list. */
+/** Returns the segment list of a volume's header. The result is empty if there is no header or no list. */
 export async function readList(client: RadosClient, volume: VolumeId): Promise<number[]> {
   const bytes = new Uint8Array(4 * MAX_SEGMENTS);
   const length = (await readAttribute(client, volume, SEGMENTS_ATTRIBUTE, bytes)) ?? 0;
   const view = viewOf(bytes);
   return Array.from({ length: length / 4 }, (_, place) => view.getUint32(4 * place));
+}
+
+/** Returns null if there is no header, or if it has no valid count. */
+export async function readSlotCount(client: RadosClient, volume: VolumeId): Promise<number | null> {
+  const bytes = new Uint8Array(4);
+  const length = await readAttribute(client, volume, SLOTS_ATTRIBUTE, bytes);
+  const count = viewOf(bytes).getUint32(0);
+  return length === bytes.byteLength && count <= MAX_SLOTS ? count : null;
+}
+
+/** Returns the slots that may exist: the counted ones, and the next, which an owner creates before it counts it. */
+export async function possibleSlots(
+  client: RadosClient,
+  volume: VolumeId,
+  listed: readonly number[],
+): Promise<number[]> {
+  if (!listed.includes(SLOTS_MARK)) return [];
+  const count = (await readSlotCount(client, volume)) ?? 0;
+  return Array.from({ length: count + 1 }, (_, slot) => slot);
 }
 
 /** Returns null if there is no header. */
@@ -259,7 +299,7 @@ async function readSegments(
   listed: readonly number[],
 ): Promise<JournalSegment[]> {
   const segments: JournalSegment[] = [];
-  for (const number of listed.toReversed()) {
+  for (const number of segmentsIn(listed).toReversed()) {
     const bytes = await readObject(client, JOURNAL, volume, number);
     if (bytes !== null) segments.push({ number, bytes });
   }

@@ -8,7 +8,7 @@
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
 import type { OwnerCache } from '../disk-cache/cache.ts';
 import { refuse, storeClosed, volumeText } from '../errors.ts';
-import type { ObjectName, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
+import type { ObjectName, SlotStore, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
 import {
   BLOCK,
   CREATE_EXCLUSIVE,
@@ -27,21 +27,23 @@ import {
 import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import { RadosObject } from './objects.ts';
-import { encodeList, isUnsealed, removeObject, type StoredLog } from './volume-log.ts';
+import { RadosSlots, type SlotsHost } from './slots.ts';
+import { encodeList, isUnsealed, removeObject, SLOTS_MARK, type StoredLog } from './volume-log.ts';
 
 /** No volume is large enough to have a block or a page with this number. */
 const UNUSED_NUMBER = 2 ** 42 - 1;
 
-export class RadosVolumeStore implements VolumeStore, OperationTarget {
+export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost {
   readonly isExact = true;
   readonly hasCheapFence = true;
   readonly volume: VolumeId;
   readonly epoch: Epoch;
+  readonly slots: SlotStore;
   /** Set once this owner must stop. Every later call fails with it. */
   failure: ArchipelagoError | null = null;
   private readonly client: RadosClient;
   private readonly cache: OwnerCache | null;
-  /** The listed segments, ascending. */
+  /** The segment list, ascending. */
   private listed: readonly number[];
   /** The most recently started update of the segment list. */
   private listing: Promise<void> = Promise.resolve();
@@ -67,6 +69,15 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     this.listed = [...log.listed];
     this.lengths = new Map(log.segments.map(({ number, bytes }) => [number, bytes.byteLength]));
     this.ended = ended;
+    this.slots = new RadosSlots(client, this);
+  }
+
+  get hasSlotsMark(): boolean {
+    return this.listed.includes(SLOTS_MARK);
+  }
+
+  addSlotsMark(): Promise<void> {
+    return this.addToList(SLOTS_MARK);
   }
 
   object(generation: Generation, index: number): WritableBlockObject {
@@ -139,10 +150,14 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   /** Adds the segment to the list first, then creates its object. */
   private async createSegment(segment: number): Promise<void> {
-    await this.changeList((listed) => (listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b)));
+    await this.addToList(segment);
     const result = await this.send(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null);
     if (result < 0 && result !== EXISTS) throw this.errorOf(result, 'creating a journal segment');
     this.lengths.set(segment, result === EXISTS ? null : 0);
+  }
+
+  private addToList(entry: number): Promise<void> {
+    return this.changeList((listed) => (listed.includes(entry) ? listed : [...listed, entry].sort((a, b) => a - b)));
   }
 
   /**
@@ -162,7 +177,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   dropSegments(segment: number): Promise<void> {
     return this.during(async () => {
-      const gone = this.listed.filter((number) => number < segment);
+      const gone = this.listed.filter((number) => number < segment && number !== SLOTS_MARK);
       if (gone.length === 0) return;
       await Promise.all(
         gone.map((number) => this.mutate(JOURNAL, number, GUARD | REMOVE, null, 'removing a journal segment', MISSING)),
@@ -258,11 +273,11 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     if (this.inFlight === 0) this.whenIdle?.();
   }
 
-  private async during(work: () => Promise<void>): Promise<void> {
+  async during<Result>(work: () => Promise<Result>): Promise<Result> {
     if (this.failure !== null) throw this.failure;
     this.operationStarted();
     try {
-      await work();
+      return await work();
     } finally {
       this.operationEnded();
     }
@@ -294,7 +309,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     });
   }
 
-  private errorOf(result: number, what: string): ArchipelagoError {
+  errorOf(result: number, what: string): ArchipelagoError {
     // A missing log was removed together with its volume.
     if (result === STALE || result === MISSING) return staleEpoch(this.volume, this.epoch);
     return radosError(result, `${volumeText(this.volume)}: ${what}`);

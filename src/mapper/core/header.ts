@@ -3,7 +3,7 @@
  *
  *      0  4  magic 'ArVh'
  *      4  2  version
- *      6  2  flags: bit 0 the map has a root
+ *      6  2  flags: bit 0 the map has a root; from version 3, bit 1 the log may have the slots of a write log
  *      8  4  total length, including the checksum
  *     12  4  number of content roots; zero below version 3
  *     16  8  volume id
@@ -23,8 +23,8 @@
  *         4  number of unfenced ranges
  *            hot, then unfenced ranges, ascending: first block (8), block after the last (8)
  *
- * Version 3 is for a log with content roots or a writer. It is like version 2, and has before the checksum the roots of
- * `content-roots.ts`, and then the record of `writer.ts` if there is a writer.
+ * Version 3 is for a log with content roots, a writer or slots. It is like version 2, and has before the checksum the
+ * roots of `content-roots.ts`, and then the record of `writer.ts` if there is a writer.
  *
  * In every version, the magic, version and length are at these offsets, and the checksum is last.
  */
@@ -53,6 +53,7 @@ const MAGIC = 0x41725668;
 const LISTS_AT = 96;
 const CHECKSUM_BYTES = 4;
 const FLAG_ROOT = 1;
+const FLAG_SLOTS = 2;
 const TWO_TO_32 = 0x1_0000_0000;
 /** An owner increments the segment number, which must stay a safe integer. */
 export const MAX_SEGMENT = 2 ** 52;
@@ -65,7 +66,7 @@ export interface StoredHeader {
 
 export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeader): Uint8Array {
   const { root, writer, contentRoots = [], liveGenerations: live, uncleanGenerations: unclean } = header;
-  const isLatest = writer !== undefined || contentRoots.length > 0;
+  const isLatest = writer !== undefined || contentRoots.length > 0 || header.hasSlots === true;
   const regions = isLatest ? regionsOf(header) : header.regions;
   assert(live.includes(header.namingGeneration), 'the naming generation is live');
   assert(isAscending(live) && isAscending(unclean), 'generations are listed in ascending order');
@@ -79,7 +80,7 @@ export function encodeHeader(volume: VolumeId, epoch: Epoch, header: VolumeHeade
   const view = viewOf(bytes);
   view.setUint32(0, MAGIC);
   view.setUint16(4, isLatest ? HEADER_VERSION : regions ? VERSION_WITH_REGIONS : VERSION_WITHOUT_REGIONS);
-  view.setUint16(6, root === null ? 0 : FLAG_ROOT);
+  view.setUint16(6, (root === null ? 0 : FLAG_ROOT) | (header.hasSlots ? FLAG_SLOTS : 0));
   view.setUint32(8, length);
   view.setUint32(12, contentRoots.length);
   writeCounter(view, 16, volume);
@@ -191,14 +192,15 @@ function decodeRest(
   at: number,
   isLatest: boolean,
   volume: VolumeId,
-): Pick<VolumeHeader, 'regions' | 'writer' | 'contentRoots'> {
+): Pick<VolumeHeader, 'regions' | 'writer' | 'contentRoots' | 'hasSlots'> {
   const hotCount = view.getUint32(at);
   const unfencedCount = view.getUint32(at + 4);
   const rootCount = isLatest ? view.getUint32(12) : 0;
   const rootsAt = at + 8 + (hotCount + unfencedCount) * 16;
   const endBytes = rootsAt + rootCount * CONTENT_ROOT_BYTES;
   const checksumAt = view.byteLength - CHECKSUM_BYTES;
-  const hasWriter = isLatest && (rootCount === 0 || endBytes < checksumAt);
+  const hasSlots = isLatest && (view.getUint16(6) & FLAG_SLOTS) !== 0;
+  const hasWriter = isLatest && ((rootCount === 0 && !hasSlots) || endBytes < checksumAt);
   const writer = hasWriter ? readWriter(view, endBytes, checksumAt) : undefined;
   if (writer === null) throw damaged(volume, 'has an invalid record of a writer');
   if (Math.max(hotCount, unfencedCount) > MAX_RANGES || checksumAt !== endBytes + (writer ? writerBytes(writer) : 0))
@@ -215,7 +217,7 @@ function decodeRest(
     if (root === null) throw damaged(volume, 'has an invalid content root');
     return root;
   });
-  return { regions, ...(writer && { writer }), ...(rootCount > 0 && { contentRoots }) };
+  return { regions, ...(writer && { writer }), ...(rootCount > 0 && { contentRoots }), ...(hasSlots && { hasSlots }) };
 }
 
 function areValidRanges(bounds: BlockRanges): boolean {

@@ -7,7 +7,7 @@ import { ALL_BLOCKS, NO_BLOCKS, unite, withoutRange, withRange } from './block-r
 import { withContentRoot } from './content-roots.ts';
 import type { GenerationChange, MapChange, RegionChange, Regions, VolumeHeader } from './types.ts';
 
-/** The header fields that describe generations, the writer and the content roots. */
+/** The header fields that describe generations, the writer, the content roots and the slots. */
 export type LiveState = Pick<
   VolumeHeader,
   | 'namingGeneration'
@@ -17,6 +17,7 @@ export type LiveState = Pick<
   | 'regions'
   | 'writer'
   | 'contentRoots'
+  | 'hasSlots'
 >;
 
 /**

@@ -26,6 +26,8 @@ export interface VolumeHeader {
   readonly writer?: WriterRecord;
   /** The snapshot roots whose data the map still has after merges, oldest first. Absent if there is none. */
   readonly contentRoots?: readonly PageRef[];
+  /** Set before the first slot of a write log is created, and never cleared. */
+  readonly hasSlots?: true;
 }
 
 /** The parts of a volume in which writes may be in flight. Each set may have more blocks than necessary. */

@@ -8,24 +8,8 @@
  * sealed the header and the counted slots, no earlier owner can store a frame.
  */
 import { ArchipelagoError, EMPTY, SerialQueue } from '../../base/index.ts';
+import type { SlotStore } from '../../blocker/index.ts';
 import { damagedLog, type Frame, type FrameCodec, type FrameHeader, PAGE_BYTES } from './frames.ts';
-
-/**
- * The slots of one log, for one epoch. Each operation is atomic, and fails with `stale-epoch` on an object that a later
- * epoch has sealed. After `no-space` it has had no effect. After any other error it may have one, even later. Only
- * `write` can fail with `no-space`.
- */
-export interface SlotStore {
-  /** Seals the header, and resolves to its count of slots. It may be repeated. */
-  sealHeader(): Promise<number>;
-  /** Seals a slot and then reads it. Resolves to null if it is missing, and must not create it. */
-  sealAndRead(slot: number): Promise<Uint8Array | null>;
-  /** Creates an empty slot, or seals the one that an earlier owner has created but not counted. */
-  create(slot: number): Promise<void>;
-  setCount(count: number): Promise<void>;
-  /** At position 0 it replaces the slot's content. Any other position is the slot's length. */
-  write(slot: number, position: number, bytes: Uint8Array, evenWhenFull: boolean): Promise<void>;
-}
 
 export interface SlotsOwner {
   /** The store has refused a write for lack of space. */

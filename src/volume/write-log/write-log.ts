@@ -13,7 +13,7 @@
  * Acknowledgements and reads reflect only that content, and overlapping changes take effect in their order of arrival.
  */
 import { ArchipelagoError, type BufferPool, type Clock, type Timer } from '../../base/index.ts';
-import type { RecordCipher } from '../../blocker/index.ts';
+import type { RecordCipher, SlotStore } from '../../blocker/index.ts';
 import { abandonedError, IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import { Appender, FRAMES_IN_FLIGHT, type SentFrame } from './appender.ts';
@@ -21,7 +21,7 @@ import { FrameCodec, type Range } from './frames.ts';
 import { Overlay } from './overlay.ts';
 import { LogPolicy } from './policy.ts';
 import { selectReplay } from './replay.ts';
-import { type SlotStore, Slots } from './slots.ts';
+import { Slots } from './slots.ts';
 import type { VolumeBelow } from './volume-below.ts';
 import { LOG_FACTOR, overlaps, WriteHome } from './write-home.ts';
 

@@ -3,6 +3,7 @@ import { silentLog } from '../../../src/base/index.ts';
 import { DiskCache, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
+import { blockStoreSlotContract } from '../../contract/block-store-slots.ts';
 import { idle } from './support.ts';
 
 async function open() {
@@ -16,3 +17,4 @@ async function open() {
 }
 
 blockStoreContract('memory with a disk cache', open, { guardsObjects: true, randomRuns: 10 });
+blockStoreSlotContract('memory with a disk cache', open);

@@ -1,5 +1,6 @@
 import { openMemoryStore } from '../../../src/blocker/index.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
+import { blockStoreSlotContract } from '../../contract/block-store-slots.ts';
 import { encrypted } from '../../contract/store-support.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { openTwice } from '../support.ts';
@@ -10,5 +11,6 @@ async function openDeferred() {
 }
 
 blockStoreContract('memory, encrypted', openDeferred, { guardsObjects: true, randomRuns: 10 });
+blockStoreSlotContract('memory, encrypted', openDeferred);
 
 longOnly(blockStoreContract)('file, encrypted', () => openTwice().then(encrypted), { guardsObjects: false });

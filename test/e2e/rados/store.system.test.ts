@@ -10,6 +10,7 @@ import { RadosClient } from '../../../src/blocker/rados/client.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
 import type { Device } from '../../../src/volume/index.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
+import { blockStoreSlotContract } from '../../contract/block-store-slots.ts';
 import {
   done,
   encrypted,
@@ -45,6 +46,7 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
 
   const promises = { guardsObjects: true, durableAtOnce: true, tellsUsage: false, randomRuns: 8 };
   blockStoreContract('rados', open, promises);
+  longOnly(blockStoreSlotContract)('rados', open);
   longOnly(blockStoreContract)('rados, encrypted', () => open().then(encrypted), promises);
 
   async function createObject() {

@@ -29,6 +29,15 @@ describe('a volume header', () => {
     expect(viewOf(bytes).getUint32(bytes.byteLength - 4)).toBe(crc32(bytes.subarray(0, -4)));
   });
 
+  it('has version 3 and a flag if the log has slots, with or without content roots', () => {
+    const header: VolumeHeader = { ...sample, regions: { hot: [], unfenced: [0, 1] }, hasSlots: true };
+    for (const each of [header, { ...header, contentRoots: [sample.root!] }]) {
+      const bytes = encodeHeader(volume, epoch, each);
+      expect(Buffer.from(bytes.subarray(4, 8)).toString('hex')).toBe('00030003');
+      expect(decodeHeader(bytes, volume).header).toEqual(each);
+    }
+  });
+
   it('round-trips', () => {
     const counter = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
     const list = (minLength: number) =>

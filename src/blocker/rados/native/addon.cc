@@ -72,15 +72,26 @@ enum Step : uint32_t {
   STEP_REMOVE = 512,
   STEP_SET_SEGMENTS = 1024,  // stores the data as an attribute
   STEP_EVEN_WHEN_FULL = 2048,
+  STEP_SET_SLOTS = 4096,  // stores the data as an attribute
 };
 
 // Kinds of names, and the pool that each lies in.
-enum Kind : uint32_t { KIND_BLOCK = 0, KIND_PAGE = 1, KIND_HEADER = 2, KIND_JOURNAL = 3, KIND_SUPERBLOCK = 4, KIND_NOTE = 5, KIND_COPY = 6 };
+enum Kind : uint32_t {
+  KIND_BLOCK = 0,
+  KIND_PAGE = 1,
+  KIND_HEADER = 2,
+  KIND_JOURNAL = 3,
+  KIND_SUPERBLOCK = 4,
+  KIND_NOTE = 5,
+  KIND_COPY = 6,
+  KIND_WRITES = 7,
+};
 enum Pool : uint32_t { POOL_MAPS = 0, POOL_BLOCKS = 1 };
-enum Attribute : uint32_t { ATTRIBUTE_EPOCH = 0, ATTRIBUTE_SEGMENTS = 1 };
+enum Attribute : uint32_t { ATTRIBUTE_EPOCH = 0, ATTRIBUTE_SEGMENTS = 1, ATTRIBUTE_SLOTS = 2 };
 
 constexpr const char* EPOCH_ATTRIBUTE = "epoch";
 constexpr const char* SEGMENTS_ATTRIBUTE = "segments";
+constexpr const char* SLOTS_ATTRIBUTE = "slots";
 constexpr const char* KEYS_OBJECT = "keys";
 constexpr size_t NAME_BYTES = 48;
 constexpr int32_t POOL_IS_GONE = -ENXIO;
@@ -315,6 +326,8 @@ bool make_name(char* name, uint32_t kind, uint64_t first, uint64_t second) {
       return snprintf(name, NAME_BYTES, "note.%016llx.%016llx", a, b) > 0;
     case KIND_COPY:
       return snprintf(name, NAME_BYTES, "copy.%016llx.%08llx", a, b) > 0;
+    case KIND_WRITES:
+      return snprintf(name, NAME_BYTES, "writes.%016llx.%08llx", a, b) > 0;
     default:
       return false;
   }
@@ -460,6 +473,7 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   if (steps & STEP_ZERO) rados_write_op_zero(op, offset, length);
   if (steps & STEP_REMOVE) rados_write_op_remove(op);
   if (steps & STEP_SET_SEGMENTS) rados_write_op_setxattr(op, SEGMENTS_ATTRIBUTE, data, data_length);
+  if (steps & STEP_SET_SLOTS) rados_write_op_setxattr(op, SLOTS_ATTRIBUTE, data, data_length);
 
   Operation* operation = take_operation(cluster, slot, pool);
   // A full pool refuses what takes more room, as a whole, and does all else. Without this flag librados would keep everything back, removals
@@ -535,7 +549,7 @@ napi_value read_attribute(napi_env env, napi_callback_info info) {
   REQUIRE(env, arguments.valid && into != nullptr && make_name(name, KIND_HEADER, volume, 0), "readAttribute: wrong arguments");
   rados_ioctx_t pool = cluster->pools[POOL_MAPS];
   REQUIRE(env, pool != nullptr, "readAttribute: not connected");
-  const char* attribute_name = attribute == ATTRIBUTE_EPOCH ? EPOCH_ATTRIBUTE : SEGMENTS_ATTRIBUTE;
+  const char* attribute_name = attribute == ATTRIBUTE_EPOCH ? EPOCH_ATTRIBUTE : attribute == ATTRIBUTE_SLOTS ? SLOTS_ATTRIBUTE : SEGMENTS_ATTRIBUTE;
   Operation* operation = take_operation(cluster, slot, pool);
   submitted(operation, rados_aio_getxattr(pool, name, operation->completion, attribute_name, into, length));
   return nullptr;
