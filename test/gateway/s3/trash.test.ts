@@ -13,7 +13,10 @@ async function start() {
   return { anna, trash, viaSwift };
 }
 
-function sentBy<Command extends s3.GetBucketVersioningCommand | s3.DeleteObjectCommand>(agent: string, command: Command) {
+function sentBy<Command extends s3.GetBucketVersioningCommand | s3.DeleteObjectCommand>(
+  agent: string,
+  command: Command,
+) {
   (command as s3.DeleteObjectCommand).middlewareStack.add(
     (next) => (args) => {
       (args.request as { headers: Record<string, string> }).headers['user-agent'] = agent;
