@@ -70,10 +70,14 @@ async function refuseSegmentExposure(source: ObjectContext, target: ObjectContex
   const isForeign = access.account !== source.resource.account;
   const names = [access.name, ...linked].filter((name) => isForeign || readersOfObject(access, name).length > 0);
   if (names.length === 0) return;
-  for await (const key of findHiddenManifests(source)) {
+  const refuseFrom = async (key: ObjectKey) => {
     const manifest = await inspectOther(source, key);
     for (const name of names) await refuseExposure(manifest, { ...future, resource: { ...future.resource, name } }, {});
-  }
+  };
+  // An unfinished upload has no manifest yet.
+  const named = placeOfManifest(source.resource);
+  if (named !== null) await refuseFrom(named);
+  for await (const key of findHiddenManifests(source)) await refuseFrom(key);
 }
 
 async function refuseExposure(source: ObjectContext, target: ObjectContext, { attributes }: CopyTerms['object']) {
