@@ -4,7 +4,7 @@ import type { SlotStore } from '../../../src/blocker/index.ts';
 import { IO_READ, VolumeIo } from '../../../src/volume/index.ts';
 import type { SentFrame } from '../../../src/volume/write-log/appender.ts';
 import { type Frame, PAGE_BYTES, type Range } from '../../../src/volume/write-log/frames.ts';
-import type { LoggedBlock, Overlay, Piece } from '../../../src/volume/write-log/overlay.ts';
+import type { LoggedBlock, LogOverlay, Piece } from '../../../src/volume/write-log/overlay.ts';
 import type { Slots } from '../../../src/volume/write-log/slots.ts';
 import type { VolumeBelow } from '../../../src/volume/write-log/volume-below.ts';
 import type { WriteLog } from '../../../src/volume/write-log/write-log.ts';
@@ -16,7 +16,7 @@ type Outcome = Promise<ArchipelagoError | null>;
 interface Inside extends Pick<WriteLog, keyof WriteLog> {
   readonly options: { readonly store: SlotStore };
   readonly below: VolumeBelow;
-  readonly overlay: Overlay;
+  readonly overlay: LogOverlay;
   readonly slots: Pick<Slots, 'takeOver'> & { readonly slots: { last: number }[] };
   readonly appender: {
     readonly first: number;

@@ -72,7 +72,7 @@ class Page {
   }
 }
 
-export class Overlay {
+export class LogOverlay {
   oldest: LoggedBlock | null = null;
   /** The pages of logged writes that are not applied yet. */
   reservedPages = 0;

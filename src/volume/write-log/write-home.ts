@@ -7,7 +7,7 @@
  */
 import { ArchipelagoError, type BufferPool, type Clock, type Timer } from '../../base/index.ts';
 import { PAGE_BYTES, type Range } from './frames.ts';
-import type { LoggedBlock, Overlay, Piece } from './overlay.ts';
+import type { LoggedBlock, LogOverlay, Piece } from './overlay.ts';
 import type { VolumeBelow } from './volume-below.ts';
 
 /** The log may be this many times as large as the overlay. */
@@ -25,7 +25,7 @@ export interface WriteHomeOwner {
 }
 
 export interface WriteHomeOptions {
-  readonly overlay: Overlay;
+  readonly overlay: LogOverlay;
   readonly below: VolumeBelow;
   readonly pool: BufferPool;
   readonly clock: Clock;

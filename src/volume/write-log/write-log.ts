@@ -18,7 +18,7 @@ import { abandonedError, IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import { Appender, FRAMES_IN_FLIGHT, type SentFrame } from './appender.ts';
 import { FrameCodec, type Range } from './frames.ts';
-import { Overlay } from './overlay.ts';
+import { LogOverlay } from './overlay.ts';
 import { LogPolicy } from './policy.ts';
 import { selectReplay } from './replay.ts';
 import { Slots } from './slots.ts';
@@ -72,7 +72,7 @@ export class WriteLog {
   private readonly codec: FrameCodec;
   private readonly slots: Slots;
   private readonly appender: Appender;
-  private readonly overlay: Overlay;
+  private readonly overlay: LogOverlay;
   private readonly homes: WriteHome;
   private readonly policy: LogPolicy;
   /** The changes in place that overlap records. */
@@ -100,7 +100,7 @@ export class WriteLog {
     this.codec = new FrameCodec(options.logId, options.pool, options.cipher);
     this.slots = new Slots(options.store, this, slotBytes - frameBytes);
     this.appender = new Appender(this, { ...options, codec: this.codec, slots: this.slots, frameBytes });
-    this.overlay = new Overlay(options.blockSizeBytes, options.pool);
+    this.overlay = new LogOverlay(options.blockSizeBytes, options.pool);
     this.homes = new WriteHome(this, { ...options, overlay: this.overlay });
     this.policy = new LogPolicy(options.blockSizeBytes, options.isErasureCoded);
   }

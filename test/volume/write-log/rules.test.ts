@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { BufferPool, Prng } from '../../../src/base/index.ts';
 import type { VolumeIo } from '../../../src/volume/index.ts';
 import type { Frame } from '../../../src/volume/write-log/frames.ts';
-import { Overlay } from '../../../src/volume/write-log/overlay.ts';
+import { LogOverlay } from '../../../src/volume/write-log/overlay.ts';
 import { LogPolicy } from '../../../src/volume/write-log/policy.ts';
 import { selectReplay } from '../../../src/volume/write-log/replay.ts';
 
@@ -27,7 +27,7 @@ describe('a replay', () => {
 });
 
 it('the overlay serves unaligned reads across blocks, at the end of the largest volume', () => {
-  const overlay = new Overlay(4 * MIB, new BufferPool());
+  const overlay = new LogOverlay(4 * MIB, new BufferPool());
   const data = Uint8Array.from({ length: 1024 }, (_, at) => at % 251);
   const write = { offset: 2 ** 52 - 4 * MIB - 512, length: 1024, data };
   overlay.reserve(write);
