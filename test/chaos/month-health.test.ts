@@ -20,7 +20,7 @@ async function violationsOf(day: Day): Promise<string> {
     count: () => 0,
     violation: (_: string, message: string) => violations.push(message.split(':')[0]!),
   };
-  const checker = new HealthChecker(month as unknown as Month, new Set(['n1']));
+  const checker = new HealthChecker(month as unknown as Month, new Set(['n1']), new Map());
   checker.announce(HOST);
   for (const [place, step] of (['expectNamed', 'expectCleared', 'expectHealthy'] as const).entries()) {
     findings = day[place]!.map((text) => {

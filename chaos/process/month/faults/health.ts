@@ -49,9 +49,11 @@ export class HealthChecker {
   private readonly lingersUntilMs = new Map<string, number>();
   private readonly reported = new Set<string>();
 
-  constructor(month: Month, oldFronts: ReadonlySet<string>) {
+  /** `repairedAtMs` has the last repair of an earlier fault for each error that it gave the clients. */
+  constructor(month: Month, oldFronts: ReadonlySet<string>, repairedAtMs: ReadonlyMap<string, number>) {
     this.month = month;
     this.oldFronts = oldFronts;
+    for (const [code, atMs] of repairedAtMs) this.lingersUntilMs.set(code, atMs + LINGERING_MS);
   }
 
   /** Queries the nodes in turn. */

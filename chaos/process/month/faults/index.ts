@@ -24,6 +24,8 @@ export class DailyFaults {
   private readonly month: Month;
   private readonly prng: Prng;
   private readonly plan: FaultKind[] = [];
+  /** By the error that the fault gave the clients. Its finding can last until the health is first watched. */
+  private readonly repairedAtMs = new Map<string, number>();
   private readonly incidents: Incident[] = [];
   /** A front keeps the first version until its host restarts after the upgrade. */
   private readonly oldFronts: Set<string>;
@@ -48,7 +50,7 @@ export class DailyFaults {
 
   /** From now on, every finding needs a cause. */
   watchHealth(): void {
-    this.health = new HealthChecker(this.month, this.oldFronts);
+    this.health = new HealthChecker(this.month, this.oldFronts, this.repairedAtMs);
     this.watching = this.health.watch(AbortSignal.any([this.stopped.signal, this.month.signal]));
   }
 
@@ -92,6 +94,7 @@ export class DailyFaults {
     if (kind === 'host' && month.cluster.launcher === LAUNCHER) this.oldFronts.delete(subjects[0]!);
     this.repair = fault.repair();
     await this.repair;
+    if (fault.clientError) this.repairedAtMs.set(fault.clientError, performance.now());
     await month.cluster.ready();
     incident.endMs = performance.now();
     record('repaired');

@@ -114,7 +114,8 @@ export class Tenants {
   private async download(tenant: Tenant): Promise<void> {
     const { reader, folder } = tenant;
     const copy = `${folder.path}.copy`;
-    await runAs(reader, this.month, 'sync', `object:${pathOf(tenant, SHARED)}/`, copy, '--delete');
+    // A day can replace all shared files.
+    await runAs(reader, this.month, 'sync', `object:${pathOf(tenant, SHARED)}/`, copy, '--delete', '--yes');
     this.month.count('syncs');
     const files = new Map(readdirSync(copy).map((name) => [`${SHARED}/${name}`, readFileSync(join(copy, name))]));
     this.compareNames(copy, [...files.keys()], [...folder.files.keys()].filter(isShared));
