@@ -1,6 +1,6 @@
 /** A real Ceph cluster with one OSD and a pool for RBD images. */
 import { join } from 'node:path';
-import { ceph, startCeph, stopCeph } from '../../chaos/ceph/cluster.ts';
+import { ceph, startCeph, startManager, stopCeph } from '../../chaos/ceph/cluster.ts';
 import { callDaemon } from '../../chaos/ceph/counters.ts';
 import { run } from '../../chaos/process/programs.ts';
 import { createDirectory, type Undoing } from './interruptible.ts';
@@ -22,6 +22,8 @@ export async function startBenchCeph({ atEnd, signal }: Undoing, osdEnvironment 
   signal.throwIfAborted();
   await ceph(confFile, 'osd', 'pool', 'create', RBD_POOL, PLACEMENT_GROUPS, PLACEMENT_GROUPS, 'replicated');
   await ceph(confFile, 'osd', 'pool', 'application', 'enable', RBD_POOL, 'rbd');
+  // Without the manager's statistics the free space is unknown, and no write is logged.
+  await startManager({ confFile });
   return confFile;
 }
 

@@ -42,6 +42,8 @@ export const FEATURES = {
   nameCleanup: 8,
   /** Deleted objects follow a renamed folder, and segments follow the versions and the trash of their bucket. */
   trashFollowsNames: 8,
+  /** On Ceph, a write log in the `maps` pool acknowledges small writes. */
+  writeLog: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -30,6 +30,7 @@ export type {
   DiskCacheStatus,
   IndexReserve,
   JournalSegment,
+  LogSpace,
   NodeStore,
   ObjectHold,
   ObjectName,

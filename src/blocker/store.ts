@@ -141,6 +141,17 @@ export interface SlotStore {
   write(slot: number, position: number, bytes: Uint8Array, evenWhenFull: boolean): Promise<void>;
 }
 
+/** What a store has left for write logs, in all nodes together. A value that the store cannot determine is 0. */
+export interface LogSpace {
+  /** The bytes and the objects that slots may still take. */
+  readonly slotBytes: number;
+  readonly slots: number;
+  /** The bytes that block objects may still take. */
+  readonly blockBytes: number;
+  /** True if an overwrite in a block object must read first. */
+  readonly isErasureCoded: boolean;
+}
+
 /**
  * The operations of a volume's owner under one epoch. An error in `sync` or `writeHeader` that leaves durability
  * unknown is fatal for the `VolumeStore`: all later calls fail with `io-error`, and the volume must be taken over under
@@ -159,6 +170,11 @@ export interface VolumeStore {
   /** Absent in a directory store. A volume must use `OpenLog.openSlots`, which also records them in the header. */
   readonly slots?: SlotStore;
   object(generation: Generation, index: number): WritableBlockObject;
+  /**
+   * Runs `work`. Meanwhile a full store accepts, if it can, the changes of the objects with this block index. It is for
+   * data that a write log has acknowledged. Absent if the store has no slots, or is never full.
+   */
+  forceChanges?(index: number, work: () => Promise<void>): Promise<void>;
   /**
    * Declares that no owner will ever change an object of a lower generation, so that what this owner has cached of them
    * may outlive the ownership. Absent if the store caches nothing for owners.
@@ -525,6 +541,8 @@ export interface BlockStore {
   /** Returns true if an interrupted fence has moved the object into this log, from which a takeover puts it back. */
   isDisplaced?(name: ObjectName, volume: VolumeId): Promise<boolean>;
   status(): Promise<StoreStatus>;
+  /** Absent if a write log would gain nothing. */
+  measureLogSpace?(): Promise<LogSpace>;
   /** Returns the part of `usedBytes` that the driver has allocated in advance. Absent if it needs no reserve. */
   reserveBytes?(): Promise<number>;
   close(): Promise<void>;

@@ -260,6 +260,15 @@ const volumeSchema = z.strictObject({
       'The memory, per node, for read-ahead of sequential streams. 0 disables it. Defaults to 64 MiB with the ' +
         '`rados` store, and to 0 otherwise',
     ),
+  writeLogBytes: z
+    .int()
+    .min(0)
+    .max(2 ** 40)
+    .default(256 * 1024 * 1024)
+    .describe(
+      'The memory, per node, for the write logs of volumes in the `rados` store. With 0, the node logs no write, ' +
+        'and drains each log that it takes over',
+    ),
 });
 
 const gcSchema = z.strictObject({

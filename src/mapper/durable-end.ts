@@ -7,6 +7,8 @@ import type { LogEnd } from '../registry/index.ts';
 
 export interface EndRecorder {
   readonly record: (end: LogEnd) => Promise<unknown>;
+  /** What the registry had when this ownership began. */
+  readonly previous?: LogEnd | null | undefined;
   /** Null if the owner calls `note` periodically itself, as the owner of the object index does. */
   readonly clock: Clock | null;
 }
@@ -20,12 +22,16 @@ export class DurableEnd {
   private readonly turns = new SerialQueue();
   private durable: LogEnd | null = null;
   private recorded: LogEnd | null = null;
+  private frames: number | undefined;
+  private recordedFrames: number | undefined;
   private announcedSegment = -1;
   private timer: Timer | null = null;
 
   constructor(recorder: EndRecorder | null, log: Log) {
     this.recorder = recorder;
     this.log = log;
+    this.frames = recorder?.previous?.frames;
+    this.recordedFrames = this.frames;
   }
 
   /**
@@ -37,8 +43,19 @@ export class DurableEnd {
     this.durable = end;
     if (end === this.recorded || recorder === null) return;
     if (end.segment !== this.announcedSegment) this.recordInBackground();
-    else this.timer ??= recorder.clock?.setTimer(RECORD_END_MS, () => this.recordInBackground()) ?? null;
+    else this.recordLater();
     this.announcedSegment = end.segment;
+  }
+
+  /** Called when the write log has stored all frames below `end`. */
+  advanceFrames(end: number): void {
+    if (end <= (this.frames ?? 1)) return;
+    this.frames = end;
+    this.recordLater();
+  }
+
+  private recordLater(): void {
+    this.timer ??= this.recorder?.clock?.setTimer(RECORD_END_MS, () => this.recordInBackground()) ?? null;
   }
 
   private recordInBackground(): void {
@@ -57,10 +74,12 @@ export class DurableEnd {
   /** Resolves when the registry has recorded the end that was durable at the time of the call. */
   record(): Promise<void> {
     return this.turns.run(async () => {
-      const { recorder, durable } = this;
-      if (durable === null || durable === this.recorded || recorder === null) return;
-      await recorder.record({ segment: durable.segment, length: durable.length });
+      const { recorder, durable, frames } = this;
+      const end = durable ?? recorder?.previous;
+      if (!end || recorder === null || (durable === this.recorded && frames === this.recordedFrames)) return;
+      await recorder.record({ segment: end.segment, length: end.length, ...(frames !== undefined && { frames }) });
       this.recorded = durable;
+      this.recordedFrames = frames;
     });
   }
 }

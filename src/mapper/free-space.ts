@@ -7,13 +7,13 @@ export function needsFreeSpace({ changes }: Batch): boolean {
 }
 
 function addsData(change: Batch['changes'][number]): boolean {
-  return (change.kind === 'plain' || change.kind === 'partial') && change.isHole !== true;
+  return (change.kind === 'plain' || change.kind === 'partial') && change.evenWhenFull !== true;
 }
 
 /**
  * Splits a batch so that the changes that need no free space go first and do not fail with the rest. The order of
  * changes within a batch does not matter, except that naming records must come first. A change must not be
- * marked `isHole` while an unmarked change of its block is in flight, because it would overtake that one.
+ * marked `evenWhenFull` while an unmarked change of its block is in flight, because it would overtake that one.
  */
 export function splitByFreeSpace<Change extends ContentChange>(
   batch: Batch<Change>,

@@ -212,6 +212,11 @@ export abstract class OpenLog<Change extends ContentChange> {
     return this.live.contentRoots ?? [];
   }
 
+  /** True if a write log may have data that the content lacks. */
+  get hasSlots(): boolean {
+    return this.live.hasSlots === true;
+  }
+
   /**
    * Returns the slots for a write log, or null if the store has none. Creating one requires feature level 8: it first
    * stores a header that older programs refuse, because they would serve the volume without its logged writes.
@@ -220,7 +225,7 @@ export abstract class OpenLog<Change extends ContentChange> {
     const { slots } = this.store;
     if (slots === undefined) return null;
     return {
-      sealHeader: () => slots.sealHeader(),
+      sealHeader: async () => (this.isSlotsFlagStored ? slots.sealHeader() : 0),
       sealAndRead: (slot) => slots.sealAndRead(slot),
       create: (slot) => this.storeSlotsFlag().then(() => slots.create(slot)),
       setCount: (count) => slots.setCount(count),
@@ -318,6 +323,11 @@ export abstract class OpenLog<Change extends ContentChange> {
    */
   flush(): Promise<void> {
     return this.journal.flush();
+  }
+
+  /** Called when the write log has stored all frames below `end`. The registry records that with the log's end. */
+  advanceFrames(end: number): void {
+    this.durableEnd.advanceFrames(end);
   }
 
   /** Resolves when the registry has recorded how far the log was flushed at the time of the call. */

@@ -62,8 +62,11 @@ const hold = z.strictObject({
 
 export type Hold = Frozen<z.output<typeof hold>>;
 
-/** A position in a log: `length` bytes into a journal segment. */
-export const logEnd = z.strictObject({ segment: counter, length: counter });
+/**
+ * A position in a log: `length` bytes into a journal segment. From level 8, a write log has stored all frames below
+ * `frames`.
+ */
+export const logEnd = z.strictObject({ segment: counter, length: counter, frames: counter.optional() });
 
 export type LogEnd = Frozen<z.output<typeof logEnd>>;
 

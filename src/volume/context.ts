@@ -14,6 +14,7 @@ import type { BlockBudget } from './serving/block-budget.ts';
 import type { FencePacer } from './serving/fence-pacer.ts';
 import type { KnownDamage } from './serving/known-damage.ts';
 import type { MergeRateLimiter } from './serving/merge.ts';
+import type { LogBudget } from './write-log/budget.ts';
 import type { KnownClients } from './writers/client.ts';
 import type { WriterGate } from './writers/gate.ts';
 
@@ -71,6 +72,8 @@ export interface VolumeContext {
   readonly blockBudget?: BlockBudget;
   /** Without it, no volume reads ahead. */
   readonly readAheadBudget?: ReadAheadBudget;
+  /** Without it, no write is logged. */
+  readonly logBudget?: LogBudget;
   readonly fencePacer?: FencePacer;
   /** The lease of the current liveness epoch. A volume acquired now is served only while this lease is valid. */
   readonly lease: () => Lease;

@@ -61,7 +61,7 @@ export abstract class VolumeIo {
   sender: Sender | null = null;
   /** For the device: the next I/O in a queue. */
   next: VolumeIo | null = null;
-  /** For the device: this is one block's part of a larger I/O. */
+  /** For the device: this is a part of a larger I/O or operation, and no request of its own. */
   part = false;
   /** For the device: the deadline of a change that waits for free space in the store; otherwise 0. */
   spaceDeadlineMs = 0;

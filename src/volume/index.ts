@@ -43,6 +43,7 @@ export { coordinateGroup } from './snapshots/group-coordinator.ts';
 export type { GroupRequest } from './snapshots/group-members.ts';
 export { readSnapshot } from './snapshots/reader.ts';
 export { type OwnedVolume, type VolumeStats, Volumes } from './volumes.ts';
+export { LogBudget, type LogStatistics } from './write-log/budget.ts';
 export {
   Client,
   type ClientConnection,

@@ -30,14 +30,15 @@ export function mapOf(served: ServedVolume) {
 }
 
 /**
- * Releases the volume, fully synced and checkpointed, so that the next owner has nothing to recover. Does nothing if
- * `isWanted` returns true when the operation starts.
+ * Releases the volume, fully synced and checkpointed, so that the next owner has nothing to recover but logged data
+ * that could not go home. Does nothing if `isWanted` returns true when the operation starts.
  */
 export function releaseVolume(context: VolumeContext, volume: Volume, isWanted = () => false): Promise<void> {
   return volume.exclusively(async () => {
     const served = volume.served;
     if (!served || isWanted()) return;
     const map = mapOf(served);
+    if (served.writeLog !== null) await served.writeLog.suspend().then(() => map.recordEnd());
     await map.checkpoint();
     await volume.whileStopped(served, async () => {
       await map.checkpoint();

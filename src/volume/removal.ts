@@ -71,6 +71,7 @@ export function removeVolume(
 }
 
 async function hasDataOf(served: ServedVolume, root: PageRef | null): Promise<boolean> {
+  if (served.writeLog?.isDrained === false) return false;
   const map = mapOf(served);
   return [await map.checkpoint(), ...map.contentRoots].some((each) => samePage(each, root));
 }

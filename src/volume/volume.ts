@@ -441,6 +441,8 @@ export class Volume {
     const clean = handedOver !== null || (this.acquired?.clean ?? false);
     const beginning = handedOver ?? (this.acquired as CommandValues['acquire']);
     await this.context.takeovers.next(() => Math.min(this.admission.heldSinceMs, this.signal.sinceMs));
+    // Opening the map replaces it.
+    const { logEnd } = this.record;
     const map = await openMap(context, () => this.record, epoch, clean, beginning, log);
     const { sizeBytes, blockSizeBytes } = this.record;
     const seal = this.sealCheck(epoch, map.store);
@@ -462,9 +464,11 @@ export class Volume {
       blockBudget: context.blockBudget,
       readAheadBudget: context.readAheadBudget,
       sealedOwnerships: this.sealedOwnerships,
+      logging: { budget: context.logBudget, clock: context.clock, log },
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();
+    if (served.writeLog !== null) await this.replayWrites(served, logEnd);
     // The last other user of a base may have been removed while the volume was closed, or served by another node.
     if (map.pages.blocks > 0) served.merger?.examineWholeMap();
     const completed = new DedupWindows(handedOver?.completed);
@@ -475,6 +479,16 @@ export class Volume {
     this.ownership = { epoch, sinceMs, placed: handedOver?.placed ?? false, completed, budget, gate };
     this.forgetHandOver(epoch);
     return served;
+  }
+
+  private async replayWrites(served: ServedVolume, logEnd: VolumeRecord['logEnd']): Promise<void> {
+    try {
+      await served.writeLog?.takeOver(logEnd);
+    } catch (error) {
+      await served.revoke((io) => this.admission.takeBackRevoked(io));
+      this.closing.begin(served, Promise.resolve());
+      throw error;
+    }
   }
 
   /** Must be called after the takeover of the log has returned. */
@@ -570,9 +584,10 @@ export class Volume {
 
   /**
    * Runs `work` while the served volume is drained, and holds new I/O meanwhile. Afterwards serving resumes, unless the
-   * registry has reassigned or removed the volume.
+   * registry has reassigned or removed the volume. The write log is drained first, unless its data cannot go home.
    */
   async whileStopped<Result>(served: ServedVolume, work: () => Promise<Result>): Promise<Result> {
+    if (served.writeLog !== null) await served.writeLog.suspend();
     assert(!this.suspended, 'only one operation at a time stops a volume');
     this.expectOwned(served);
     this.suspended = true;

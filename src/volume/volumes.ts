@@ -64,6 +64,8 @@ export interface VolumeStats extends ClientCounts {
   readonly blocks: number | null;
   /** An upper bound of the blocks that the owner has yet to fence. Absent if there are none. */
   readonly unfencedBlocks?: number;
+  /** Why data of the write log cannot be stored in its block. Absent if all can. */
+  readonly writeLogError?: string;
   /** The clients at other nodes whose I/O this owner serves. Absent if there are none. */
   readonly forwardedClients?: number;
   /** A client without a connection may still reconnect. */
@@ -410,7 +412,8 @@ export class Volumes implements DeviceDirectory {
     const { blockStore } = this.context;
     const checkOnce = async () => {
       const before = this.records.get(id) ?? record;
-      const root = await this.root(id);
+      // The check must list the damage that keeps logged data from going home.
+      const root = await this.root(id, true);
       const { blockSizeBytes, ...after } = this.records.get(id) ?? record;
       // The map has blocks beyond the end until a shrink has finished.
       const isShrinking = before.zeroFromBytes !== null || after.zeroFromBytes !== null;
@@ -431,19 +434,26 @@ export class Volumes implements DeviceDirectory {
     return { ...second, problems: first.problems.filter((problem) => problems.has(problem)) };
   }
 
-  /** Returns the root of the current map. Its tree stays intact until GC finds that the volume no longer needs it. */
-  async root(id: VolumeId): Promise<PageRef | null> {
+  /**
+   * Returns the root of the current map. Its tree stays intact until GC finds that the volume no longer needs it. If
+   * logged data cannot go home, it fails, or returns a map that `mayLackWrites`.
+   */
+  async root(id: VolumeId, mayLackWrites = false): Promise<PageRef | null> {
     const record = this.records.get(id);
     if (record?.kind === 'snapshot') return record.root;
-    return (await this.roots(id)).at(-1) ?? null;
+    return (await this.roots(id, mayLackWrites)).at(-1) ?? null;
   }
 
   /** Returns the content roots of a volume, oldest first, and then the root of its map. All have the same data. */
-  roots(id: VolumeId): Promise<(PageRef | null)[]> {
+  roots(id: VolumeId, mayLackWrites = false): Promise<(PageRef | null)[]> {
     // A handover must account for every checkpoint, so they are serialized.
     return this.withOpenVolume(id, (volume) =>
       volume.exclusively(async () => {
-        const { owned } = await volume.own(ATTACH_TIMEOUT_MS);
+        const { owned, writeLog } = await volume.own(ATTACH_TIMEOUT_MS);
+        if (writeLog !== null)
+          await writeLog.drain().catch((error: unknown) => {
+            if (!mayLackWrites) throw error;
+          });
         const root = (await owned?.map.checkpoint()) ?? null;
         return [...(owned?.map.contentRoots ?? []), root];
       }),
@@ -516,12 +526,14 @@ export class Volumes implements DeviceDirectory {
       if (volume) {
         const { clients, served } = volume;
         const unfencedBlocks = served?.fencer?.remainingBlocks ?? 0;
+        const homeError = served?.writeLog?.homeError;
         const forwardedClients = forwarded.get(volume);
         stats.push({
           id,
           clients,
           blocks: served?.pages.blocks ?? null,
           ...(unfencedBlocks > 0 && { unfencedBlocks }),
+          ...(homeError && { writeLogError: homeError.message }),
           ...(served && forwardedClients && { forwardedClients }),
           ...this.context.clients?.count(id),
         });

@@ -55,7 +55,7 @@ describe('node.toml', () => {
       },
       objects: null,
       raft: { heartbeatMs: 250, electionTimeoutMs: 1000 },
-      volume: { mergeBytesPerSecond: 16 * 1024 * 1024 },
+      volume: { mergeBytesPerSecond: 16 * 1024 * 1024, writeLogBytes: 256 * 1024 * 1024 },
       gc: { intervalMs: 600_000, maxOperationsPerSecond: 1_000, memoryBytes: 256 * 1024 * 1024 },
       scrub: { intervalMs: 604_800_000, bytesPerSecond: 128 << 20 },
       metrics: { maxVolumes: 100 },

@@ -261,7 +261,7 @@ export class WriteLogSimulation {
   private checkBelow(what: string): void {
     this.blocks.fenceAll(this.epoch);
     this.oracle.checkRead(what, 0, [...this.blocks.values], this.oracle.now());
-    if (this.owner.log.dirtyBlocks().length > 0) throw new Stuck(`${what} has blocks that are not home`);
+    if (!this.owner.log.isDrained) throw new Stuck(`${what} has blocks that are not home`);
   }
 
   private checkBounds(): void {
@@ -288,8 +288,11 @@ export class WriteLogSimulation {
     this.guest.connect(null);
     for (let repair = restore; ; ) {
       const owner = this.startOwner();
-      const error = await owner.log.takeOver(this.recordedEnd).catch((cause: ArchipelagoError) => cause);
-      if (error === undefined) {
+      const error = await owner.log.takeOver(this.recordedEnd).then(
+        () => null,
+        (cause: ArchipelagoError) => cause,
+      );
+      if (error === null) {
         this.serve(owner);
         return;
       }
@@ -323,11 +326,12 @@ export class WriteLogSimulation {
     const { world } = this;
     const process = new Process(world, ++this.epoch);
     const below = new Below(world, this.blocks, process);
+    const isErasureCoded = world.random.chance(0.5);
     const log: WriteLog = new WriteLog({
       logId: 7,
       epoch: this.epoch,
       blockSizeBytes: BLOCK_BYTES,
-      isErasureCoded: world.random.chance(0.5),
+      isErasureCoded: () => isErasureCoded,
       store: this.slots.storeOf(process),
       below,
       cipher: this.isEncrypted ? SIM_CIPHER : undefined,

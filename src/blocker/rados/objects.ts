@@ -138,7 +138,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     assert(first !== undefined && this.volume !== null, 'the owner sends at least one change');
     const operation = this.begin(changes, isStream);
     operation.volume = this.volume.volume;
-    operation.steps = first.steps;
+    operation.steps = first.steps | (this.volume.forced.has(this.index) ? EVEN_WHEN_FULL : 0);
     operation.epoch = this.volume.epoch;
     operation.expectedBytes = EXPECTED_OBJECT_BYTES;
     if (changes.length === 1) {

@@ -5,11 +5,11 @@
  * A quota applies to the logical size of objects, holes included. Only `osd pool get-quota` reports that size; `df`
  * reports what is stored.
  */
-import type { PoolQuota } from '../store.ts';
+import type { LogSpace, PoolQuota } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import type { RadosClient } from './client.ts';
 import { monitorCommand } from './monitors.ts';
-import { hasFlag, type PoolDetail, poolDetails } from './pools.ts';
+import { hasFlag, isErasureCoded, type PoolDetail, poolDetails } from './pools.ts';
 
 /**
  * OSDs report to the manager every 5 seconds by default, and the manager to the monitors every 2. This leaves a margin.
@@ -43,6 +43,21 @@ export async function poolSpace(client: RadosClient, mapsPool: string, blocksPoo
     availableBytes: maps.availableBytes === 0 ? 0 : blocks.availableBytes,
     spareBytes: maps.spareBytes < 0 ? maps.spareBytes : blocks.spareBytes,
     quotas: [...blocks.quotas, ...maps.quotas],
+  };
+}
+
+/** Slots leave the same headroom as uploads, so that journals and pages still fit. */
+export async function logSpace(client: RadosClient, mapsPool: string, blocksPool: string): Promise<LogSpace> {
+  const details = await poolDetails(client);
+  const usage = await monitorCommand<Usage>(client, { prefix: 'df' });
+  const maps = await spaceOf(client, mapsPool, details, usage);
+  const blocks = mapsPool === blocksPool ? maps : await spaceOf(client, blocksPool, details, usage);
+  const objects = maps.quotas.find(({ setting }) => setting === 'max_objects');
+  return {
+    slotBytes: maps.availableBytes === null ? 0 : Math.max(0, maps.spareBytes),
+    slots: objects ? objects.limit - objects.used - headroomObjects(objects.limit) : Number.POSITIVE_INFINITY,
+    blockBytes: blocks.availableBytes ?? 0,
+    isErasureCoded: details.some((pool) => pool.pool_name === blocksPool && isErasureCoded(pool)),
   };
 }
 

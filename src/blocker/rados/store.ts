@@ -15,6 +15,7 @@ import type {
   BlockObject,
   CollectedKind,
   ListingCursor,
+  LogSpace,
   NodeStore,
   ObjectName,
   RemovalResult,
@@ -32,7 +33,7 @@ import { listLogs, listNames, removeNames } from './listing.ts';
 import { countOsds } from './monitors.ts';
 import { immutableObject, restoreBlock, writeBlock } from './objects.ts';
 import { findDownOsds } from './osds.ts';
-import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
+import { logSpace, type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
 import { radosSpaceMeter } from './space-meter.ts';
 import { readStatusRecord, removeStatusRecord, writeStatusRecord } from './status-records.ts';
@@ -81,6 +82,7 @@ class RadosStore implements NodeStore {
   readonly uploads: UploadGate;
   readonly meter: SpaceMeter;
   readonly diskCache: DiskCache | undefined;
+  readonly measureLogSpace: () => Promise<LogSpace>;
   private readonly space: () => Promise<PoolSpace>;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
@@ -105,6 +107,7 @@ class RadosStore implements NodeStore {
     this.meter = radosSpaceMeter(client, (volume) => this.readLog(volume));
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
     this.space = () => poolSpace(client, mapsPool, blocksPool);
+    this.measureLogSpace = () => logSpace(client, mapsPool, blocksPool);
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
     this.diskCache = diskCache;
     this.cache = cacheBytes > 0 ? new ObjectCache(cacheBytes, this.openBelowMemory.bind(this)) : null;

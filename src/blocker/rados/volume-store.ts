@@ -49,6 +49,8 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
   private listing: Promise<void> = Promise.resolve();
   /** The segments whose objects are known to exist, with their lengths. Null while the length is unknown. */
   private readonly lengths: Map<number, number | null>;
+  /** The block indexes whose changes run even in a full pool. */
+  readonly forced = new Set<number>();
   private inFlight = 0;
   private whenIdle: (() => void) | null = null;
   private closing: Promise<void> | null = null;
@@ -83,6 +85,11 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
   object(generation: Generation, index: number): WritableBlockObject {
     const stored = new RadosObject(this.client, this, generation, index);
     return this.cache?.object(stored) ?? stored;
+  }
+
+  forceChanges(index: number, work: () => Promise<void>): Promise<void> {
+    this.forced.add(index);
+    return work().finally(() => this.forced.delete(index));
   }
 
   shareBelow(generation: number): void {

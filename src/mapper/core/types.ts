@@ -44,11 +44,14 @@ export type RegionChange =
   /** All blocks below `index` are fenced. */
   | { readonly kind: 'fencedBelow'; readonly index: number };
 
-/** One change of the map, as the journal records it. `isHole` marks one that adds only zeros, and is not stored. */
+/**
+ * One change of the map, as the journal records it. `evenWhenFull`, which is not stored, marks one that adds only zeros
+ * or data that was acknowledged already.
+ */
 export type MapChange =
   | { readonly kind: 'absent'; readonly index: number }
-  | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation; readonly isHole?: true }
-  | { readonly kind: 'partial'; readonly index: number; readonly entry: BlockEntry; readonly isHole?: true }
+  | { readonly kind: 'plain'; readonly index: number; readonly generation: Generation; readonly evenWhenFull?: true }
+  | { readonly kind: 'partial'; readonly index: number; readonly entry: BlockEntry; readonly evenWhenFull?: true }
   /** All entries from `index` on become absent. */
   | { readonly kind: 'truncate'; readonly index: number }
   /** A snapshot point or a clean takeover: `generation` becomes the only live generation, or joins the live ones. */

@@ -30,6 +30,7 @@ import {
   BlockBudget,
   ClockedMergeRateLimiter,
   FencePacer,
+  LogBudget,
   locateBlocks,
   NodeLease,
   ReadAheadBudget,
@@ -79,6 +80,8 @@ export interface DataServices {
   readonly writers: NamedWriters;
   readonly clients: ClientTable;
   readonly readAheadBudget: ReadAheadBudget;
+  /** Null if the store has no write logs. */
+  readonly logBudget: LogBudget | null;
   readonly healings: Healings;
   readonly diskCache: DiskCacheWatch;
   readonly index: IndexChild;
@@ -98,6 +101,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   const mergeRate = config.volume.mergeBytesPerSecond;
   const { readAheadBytes = store.kind === 'rados' ? RADOS_READ_AHEAD_BYTES : 0 } = config.volume;
   const readAheadBudget = new ReadAheadBudget(clock, readAheadBytes);
+  const logBudget = createLogBudget(options);
   const healings = new Healings(store, readAheadBudget, config.clusterId);
   let garbageEvents = 0;
   const clients = createClientTable(options, () => ({ volumes, writers }));
@@ -111,6 +115,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     blockBudget: new BlockBudget(),
     damage: healings.damaged,
     ...(readAheadBytes > 0 && { readAheadBudget }),
+    ...(logBudget && { logBudget }),
     fencePacer: new FencePacer(clock),
     lease: () => lease.current,
     mergeRateLimiter: mergeRate > 0 ? new ClockedMergeRateLimiter(clock, mergeRate) : null,
@@ -155,6 +160,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     writers,
     clients,
     readAheadBudget,
+    logBudget,
     healings,
     diskCache: new DiskCacheWatch(() => store.diskCache?.status(), clock),
     index,
@@ -162,6 +168,13 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     countGarbageEvents,
     barrier,
   };
+}
+
+function createLogBudget({ config, store, links, level, clock, log }: DataServicesOptions): LogBudget | null {
+  const measure = store.measureLogSpace?.bind(store);
+  if (measure === undefined) return null;
+  const memoryBytes = () => (supports(level?.() ?? 0, 'writeLog') ? config.volume.writeLogBytes : 0);
+  return new LogBudget({ memoryBytes, countNodes: () => links().length + 1, measure, clock, log });
 }
 
 function createClientTable(

@@ -72,7 +72,7 @@ export const FATES = {
       root: ['keep', 'update', 'omit', pageRef],
       reverted: ['keep', 'update', 'omit', same('snapshotId', 'epoch', 'logId')],
       resets: ['reset', 'reset', 'omit'],
-      logEnd: ['keep', 'update', 'omit', same('segment', 'length')],
+      logEnd: ['keep', 'update', 'omit', same('segment', 'length', 'frames')],
       lostWrites: ['keep', 'copy', 'omit', same('epoch', 'noticedAt', 'told')],
       gcScope: ['keep', 'ignore', 'omit', gcScope],
       // Snapshots of the lost history may have closed these generations.

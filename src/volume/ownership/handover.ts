@@ -173,6 +173,8 @@ class HandOverSender {
   }
 
   async sendAhead(): Promise<void> {
+    // The next owner replays what cannot go home.
+    if (this.served.writeLog !== null) await this.served.writeLog.suspend();
     await this.map.prepareHandOver();
     await this.send([]);
     if (this.map.store.prepareHandOver) await this.map.store.prepareHandOver();

@@ -24,6 +24,7 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
   const ends = {
     record: (end: NonNullable<VolumeRecord['logEnd']>) =>
       registry.propose<'noteLog'>({ type: 'noteLog', id: record.id, epoch, end }),
+    previous: record.logEnd,
     clock: record.kind === 'volume' ? clock : null,
   };
   let log: Opened | null = null;

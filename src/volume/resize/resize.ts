@@ -48,6 +48,8 @@ function commitSize(
     const refusesClients = !force && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
     if (refusesClients) await waitForDetach(context, () => volume.clients + otherClients());
     return volume.whileStopped(served, async () => {
+      // A replay would bring data back beyond the new end.
+      if (sizeBytes < volume.record.sizeBytes) served.writeLog?.expectDrained();
       if (refusesClients)
         refuseClients(
           volume.record,

@@ -1,11 +1,12 @@
 /**
- * Finds the allocated extents of a volume from its map alone: a block with an entry is data, even if parts of it read
- * as zeros, and a block without one is a hole. No block object is read or fenced.
+ * Finds the allocated extents of a volume from its map and its write log: a block with an entry or with logged data is
+ * data, even if parts of it read as zeros, and any other is a hole. No block object is read or fenced.
  */
 import { ArchipelagoError, type PageRef, Windows } from '../../base/index.ts';
 import { END, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
 import { type Extent, VolumeIo } from '../device.ts';
 import { mapTurns, SCANS_AT_ONCE } from '../map-turns.ts';
+import type { Range } from '../write-log/frames.ts';
 import { compareAt } from './changed-ranges.ts';
 
 /** Maximum entries that one call visits, so that other calls get their turn. The caller requests the rest. */
@@ -23,6 +24,7 @@ export interface ScannedVolume {
   readonly sizeBytes: number;
   readonly blockSizeBytes: number;
   readonly admits: boolean;
+  readonly writeLog?: { dirtyIn(range: Range, isExact: boolean): Range[] } | null;
   respondEmpty(io: VolumeIo): void;
 }
 
@@ -74,16 +76,48 @@ export async function findExtents(
   base: PageRef | null = null,
 ): Promise<Extent[]> {
   const end = Math.min(offsetBytes + lengthBytes, volume.sizeBytes);
+  // It must be taken first: data may go home after the scan has passed its block.
+  const logged = volume.writeLog?.dirtyIn({ offset: offsetBytes, length: end - offsetBytes }, base !== null) ?? [];
   try {
-    if (base === null) return await scan(volume, offsetBytes, end, maxExtents);
-    return await scans.run(volume, () => {
-      const basePages = volume.pages.openOther(base);
-      return scanChanges(volume, basePages, offsetBytes, end, maxExtents).finally(() => basePages.close());
-    });
+    const mapped = await (base === null
+      ? scan(volume, offsetBytes, end, maxExtents)
+      : scans.run(volume, () => {
+          const basePages = volume.pages.openOther(base);
+          return scanChanges(volume, basePages, offsetBytes, end, maxExtents).finally(() => basePages.close());
+        }));
+    if (logged.length === 0) return mapped;
+    return withAllocated(mapped, offsetBytes, logged, volume.blockSizeBytes / SUB_BLOCKS, maxExtents);
   } finally {
     // This validates an error too: the successor of a paused owner may have superseded pages, and GC removed them.
     await confirmOwnership(volume);
   }
+}
+
+/** Marks ascending `ranges`, widened to multiples of `unitBytes`, as allocated in the extents from `start` on. */
+function withAllocated(
+  extents: readonly Extent[],
+  start: number,
+  ranges: readonly Range[],
+  unitBytes: number,
+  maxExtents: number,
+): Extent[] {
+  const found = new Extents(maxExtents);
+  const edges = ranges.map(({ offset, length }) => ({
+    from: Math.floor(offset / unitBytes) * unitBytes,
+    to: Math.ceil((offset + length) / unitBytes) * unitBytes,
+  }));
+  let at = start;
+  let next = 0;
+  for (const { lengthBytes, allocated } of extents) {
+    for (const end = at + lengthBytes; at < end; ) {
+      while (next < edges.length && edges[next]!.to <= at) next++;
+      const { from, to } = edges[next] ?? { from: end, to: end };
+      const until = Math.min(end, from <= at ? to : from);
+      if (!found.add(until - at, allocated || from <= at)) return found.list;
+      at = until;
+    }
+  }
+  return found.list;
 }
 
 async function scan(volume: ScannedVolume, start: number, end: number, maxExtents: number): Promise<Extent[]> {

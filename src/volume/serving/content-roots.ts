@@ -6,7 +6,8 @@
  * 2. A client's first change waits until a record that clears all content roots is durable. A merged block is written
  *    in place, so the map alone would not show that change.
  *
- * Invariant: no change is in flight or starts while the log has a content root, or a record of one is in flight.
+ * Invariant: while the log has a content root, or a record of one is in flight, no change is in flight or starts, and
+ * the write log is drained.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
@@ -18,21 +19,21 @@ export class ContentRoots {
   mayExist: boolean;
   private readonly map: OpenMap;
   private readonly responses: Responses;
-  private readonly isEnabled: () => boolean;
+  private readonly mayRecord: () => boolean;
   private readonly start: (io: VolumeIo) => void;
   private waiting: VolumeIo[] = [];
 
-  constructor(map: OpenMap, responses: Responses, isEnabled: () => boolean, start: (io: VolumeIo) => void) {
+  constructor(map: OpenMap, responses: Responses, mayRecord: () => boolean, start: (io: VolumeIo) => void) {
     this.map = map;
     this.responses = responses;
-    this.isEnabled = isEnabled;
+    this.mayRecord = mayRecord;
     this.start = start;
     this.mayExist = map.contentRoots.length > 0;
   }
 
   /** True if the record of a merge must wait for `keep`. */
   get isDue(): boolean {
-    return this.map.snapshotRoot !== null && this.responses.changesInFlight === 0 && this.isEnabled();
+    return this.map.snapshotRoot !== null && this.responses.changesInFlight === 0 && this.mayRecord();
   }
 
   /** Call only while `isDue`, within an operation that a drain waits for. */

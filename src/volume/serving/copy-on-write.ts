@@ -33,7 +33,7 @@ export function mayCopy(rules: CopyRules, block: Block, { start, length }: Block
 }
 
 /** Rounds an offset to a boundary of its granule, unless the block's own object already holds that granule. */
-function widen(rules: CopyRules, block: Block, offset: number, round = Math.ceil): number {
+export function widen(rules: CopyRules, block: Block, offset: number, round = Math.ceil): number {
   const { granuleBytes } = rules;
   if (offset % granuleBytes === 0 || block.owns(offset, 1, rules.unitBytes)) return offset;
   return round(offset / granuleBytes) * granuleBytes;

@@ -5,7 +5,7 @@
  * therefore loses no acknowledged write, and an unacknowledged one leaves data that no map references.
  */
 import { isZero } from '../../base/index.ts';
-import { type BlockObject, storeCall } from '../../blocker/index.ts';
+import { type BlockObject, type ObjectRange, storeCall } from '../../blocker/index.ts';
 import { type MapChange, type OpenMap, plainEntry } from '../../mapper/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { Block } from './block.ts';
@@ -58,7 +58,8 @@ function isCopyOnWrite(volume: ChangingVolume, block: Block, { start, length, da
 async function createOrDrop(volume: ChangingVolume, block: Block, { start, data, isScan }: BlockChange): Promise<void> {
   const { map, blockSizeBytes } = volume;
   if (block.object !== null) await dropBlock(map, block, blockSizeBytes);
-  else if (data !== null && !isZero(data)) await writeNewObject(map, block, start, data, blockSizeBytes, isScan);
+  else if (data !== null && !isZero(data))
+    await writeNewObject(map, block, [{ offset: start, bytes: data }], blockSizeBytes, { isScan });
 }
 
 async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockObject): Promise<void> {
@@ -74,13 +75,13 @@ async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockOb
 export async function writeNewObject(
   map: OpenMap,
   block: Block,
-  start: number,
-  data: Uint8Array,
+  ranges: readonly ObjectRange[],
   blockSizeBytes: number,
-  isScan = false,
+  { isScan, evenWhenFull }: { isScan?: boolean | undefined; evenWhenFull?: boolean } = {},
 ): Promise<void> {
-  const object = await createObject(map, block.index, [{ offset: start, bytes: data }], blockSizeBytes, isScan);
-  await recordOrRelease(map, { kind: 'plain', index: block.index, generation: object.generation }, object);
+  const object = await createObject(map, block.index, ranges, blockSizeBytes, isScan);
+  const record = { kind: 'plain', index: block.index, generation: object.generation } as const;
+  await recordOrRelease(map, evenWhenFull ? { ...record, evenWhenFull } : record, object);
   block.update(plainEntry(object), object);
 }
 

@@ -16,8 +16,8 @@ import { createObject } from './own-object.ts';
 /** A change whose data is in the object. */
 interface UnrecordedChange {
   readonly units: readonly UnitRange[];
-  /** Its record adds no data, so a full store accepts it. */
-  readonly isHole: boolean;
+  /** A full store must accept its record. */
+  readonly evenWhenFull: boolean;
   resolve(): void;
   reject(error: unknown): void;
 }
@@ -71,11 +71,16 @@ export class GrowingObject {
   }
 
   /** Adds units whose data is complete to the entry. Resolves when the journal and the block show them. */
-  record(units: readonly UnitRange[], isHole = false): Promise<void> {
+  record(units: readonly UnitRange[], evenWhenFull = false): Promise<void> {
     const { block, own, unrecorded } = this;
     assert(own !== null, 'units are recorded after their data is written');
     return new Promise((resolve, reject) => {
-      const change = { units, isHole: isHole && unrecorded.every((each) => each.isHole), resolve, reject };
+      const change = {
+        units,
+        evenWhenFull: evenWhenFull && unrecorded.every((each) => each.evenWhenFull),
+        resolve,
+        reject,
+      };
       unrecorded.push(change);
       const entry = withUnits(
         block.entry,
@@ -83,7 +88,7 @@ export class GrowingObject {
         unrecorded.flatMap((each) => each.units),
       );
       const record = entryChange(block.index, entry);
-      this.volume.map.recordChange(change.isHole ? { ...record, isHole: true } : record).then(
+      this.volume.map.recordChange(change.evenWhenFull ? { ...record, evenWhenFull: true } : record).then(
         () => {
           block.update(entry, own);
           for (const each of unrecorded.splice(0, unrecorded.indexOf(change) + 1)) each.resolve();

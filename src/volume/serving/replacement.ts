@@ -25,7 +25,7 @@ export async function replaceBlock(volume: ReplacingVolume, block: Block, data: 
   }
   if (block.object?.generation === map.naming) await freeName(map, block);
   else if (data === null) await dropEntry(map, block);
-  if (data !== null) await writeNewObject(map, block, 0, data, volume.blockSizeBytes);
+  if (data !== null) await writeNewObject(map, block, [{ offset: 0, bytes: data }], volume.blockSizeBytes);
 }
 
 /**

@@ -87,8 +87,17 @@ export class Responses {
     this.notifyDrained();
   }
 
-  /** Called when the store has completed a whole I/O. */
+  /** A discard is advisory. An error would end the guest's fstrim, or pause the guest, when space is needed most. */
+  excusesDiscard(io: VolumeIo, error: ArchipelagoError | null): boolean {
+    return error?.code === 'no-space' && io.isDiscard && !this.owned?.map.failed;
+  }
+
+  /** Called when the store has completed an I/O. A part has no response, and reports to its submitter. */
   finish(io: VolumeIo, error: ArchipelagoError | null): void {
+    if (io.part) {
+      io.done(error);
+      return;
+    }
     if (io.kind !== IO_READ) this.earlyFlush = null;
     if (error !== null || io.kind === IO_READ) this.respond(io, error);
     else if (io.fua) this.respondWhenDurable(io);

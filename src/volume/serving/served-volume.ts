@@ -26,6 +26,7 @@ import { ReadAhead } from '../read-ahead/read-ahead.ts';
 import { findExtents, notServedNow } from './allocation.ts';
 import type { Block } from './block.ts';
 import { BlockBudget, SINGLE_VOLUME_LIMITS } from './block-budget.ts';
+import { BlockLock } from './block-lock.ts';
 import { BlockTable, type BlockTableOwner } from './block-table.ts';
 import { readComposed } from './composed-reads.ts';
 import { ContentRoots } from './content-roots.ts';
@@ -41,6 +42,7 @@ import { replaceBlock } from './replacement.ts';
 import { Responses } from './responses.ts';
 import { SealedOwnerships } from './sealed-ownerships.ts';
 import { SequentialRun } from './sequential-run.ts';
+import { ServedLog, type ServedLogOptions } from './served-log.ts';
 import { Split, type SplitOwner } from './split.ts';
 import { StoreTask } from './store-task.ts';
 import { ZeroBacklog } from './zero-backlog.ts';
@@ -66,6 +68,8 @@ export interface ServedVolumeOptions extends CopyOptions {
   readonly readAheadBudget?: ReadAheadBudget | undefined;
   /** Shared with this node's earlier ownerships of the volume. */
   readonly sealedOwnerships?: SealedOwnerships;
+  /** Required if the map has slots. `writeLog.takeOver` must then succeed before any I/O. */
+  readonly logging?: ServedLogOptions;
 }
 
 export class ServedVolume implements SplitOwner, BlockTableOwner {
@@ -88,6 +92,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   readonly fencer: BlockFencer | null;
   /** Null for a snapshot. */
   readonly hotSet: HotSet | null;
+  /** Null if no write can have been logged, and none will be. */
+  readonly writeLog: ServedLog | null;
   /** Null if the store may apply part of a change that it rejects as full. Such a change fails at once. */
   private readonly freeSpaceQueue: FreeSpaceQueue | null;
   private readonly readAhead: ReadAhead | null;
@@ -104,7 +110,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.owned = options.owned;
     this.damage = options.damage ?? NO_KNOWN_DAMAGE;
     this.meter = options.meter ?? null;
-    this.responses = new Responses(this.owned, this.meter, this.start.bind(this));
+    this.responses = new Responses(this.owned, this.meter, this.startChange.bind(this));
     this.backlog = new ZeroBacklog(this, this.responses);
     const budget = options.blockBudget ?? new BlockBudget(SINGLE_VOLUME_LIMITS);
     this.blocks = new BlockTable(this, options.blockStore, budget, this.responses);
@@ -123,9 +129,10 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
         clock: options.fencing?.clock ?? null,
         isChanging: (index) => this.blocks.get(index)?.isChanging === true,
       });
-    const { recordsContentRoots = () => false } = options;
+    this.writeLog = this.createWriteLog(options);
+    const mayRecordRoot = () => options.recordsContentRoots?.() === true && this.writeLog?.isDrained !== false;
     this.contentRoots =
-      options.owned && new ContentRoots(options.owned.map, this.responses, recordsContentRoots, this.start.bind(this));
+      options.owned && new ContentRoots(options.owned.map, this.responses, mayRecordRoot, this.startChange.bind(this));
     this.merger = options.owned && options.mergePolicy ? new Merger(this, options.mergePolicy) : null;
     assert(
       !options.owned?.map.hasUnclean || options.fencing !== undefined,
@@ -135,6 +142,14 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.fencer?.start();
     this.freeSpaceQueue =
       options.owned?.map.store.isExact && options.fencing ? new FreeSpaceQueue(this, options.fencing.clock) : null;
+  }
+
+  private createWriteLog({ owned, logging, blockStore }: ServedVolumeOptions): ServedLog | null {
+    if (owned === null || !(owned.map.hasSlots || logging?.budget)) return null;
+    const slots = owned.map.openSlots();
+    if (slots === null && !owned.map.hasSlots) return null;
+    assert(slots !== null && logging !== undefined, 'a volume with slots replays its write log');
+    return new ServedLog(this, this.responses, { slots, cipher: blockStore.cipher }, logging);
   }
 
   /**
@@ -149,12 +164,31 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     if (io.kind === IO_FLUSH) {
       this.copyAhead.recordFlush();
       this.responses.respondWhenDurable(io);
-    } else if (io.kind === IO_READ && this.readAhead !== null && !this.backlog.delays(io)) this.readAhead.read(io);
-    else if (io.kind !== IO_READ && this.contentRoots?.mayExist) this.contentRoots.clearBefore(io);
-    else if (io.kind === IO_READ || !this.responses.holdChange(io)) this.start(io);
+    } else if (io.kind === IO_READ) {
+      if (this.writeLog === null) this.passOn(io);
+      else this.writeLog.submit(io);
+    } else if (this.contentRoots?.mayExist) this.contentRoots.clearBefore(io);
+    else if (!this.responses.holdChange(io)) this.startChange(io);
   }
 
-  /** Starts an admitted I/O. */
+  /** Starts a change whose ownership is confirmed. */
+  private startChange(io: VolumeIo): void {
+    if (this.writeLog === null) {
+      this.start(io);
+      return;
+    }
+    this.freeSpaceQueue?.supersede(io);
+    this.detectZeros(io);
+    this.writeLog.submit(io);
+  }
+
+  /** Starts an admitted I/O below the write log. */
+  passOn(io: VolumeIo): void {
+    if (io.kind === IO_READ && this.readAhead !== null && !this.backlog.delays(io)) this.readAhead.read(io);
+    else this.start(io);
+  }
+
+  /** Like `passOn`, but without read-ahead. */
   start(io: VolumeIo): void {
     if (this.backlog.delays(io)) this.backlog.add(io);
     else this.startNow(io);
@@ -184,11 +218,19 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     return this.owned.epoch;
   }
 
-  /** Stops admitting I/O, and resolves when all admitted I/O has completed. */
+  /**
+   * Stops admitting I/O, and resolves when all admitted I/O has completed. Logged data stays in the write log, unless
+   * `writeLog.suspend` has come first.
+   */
   stopAdmitting(): Promise<void> {
+    const { responses, writeLog } = this;
     this.freeSpaceQueue?.stop();
     this.readAhead?.clear();
-    return this.responses.drain();
+    if (writeLog === null) return responses.drain();
+    return responses.drain().then(() => {
+      writeLog.pause();
+      return responses.drain();
+    });
   }
 
   /** Called when an I/O fails because the map has stopped. Only a takeover can determine the state in the store. */
@@ -205,12 +247,14 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     this.fencer?.end();
     this.hotSet?.end();
     this.freeSpaceQueue?.end();
+    this.writeLog?.stop();
     this.responses.releaseHeld();
     await this.stopAdmitting();
   }
 
   resumeAdmitting(): void {
     this.responses.admitting = true;
+    this.writeLog?.resume();
     this.fencer?.start();
     this.hotSet?.scheduleCooling();
     this.freeSpaceQueue?.start();
@@ -224,12 +268,11 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
   /** Submits I/O within one block: a whole I/O, or a part of a split one. */
   submitToBlock(io: VolumeIo, index: number, start: number): void {
     if (io.kind !== IO_READ) this.readAhead?.invalidate(io);
-    // Zeros are not stored as data. Writes smaller than a sub-block are not worth checking.
-    if (io.kind === IO_WRITE && io.length >= this.subBlockBytes && isZero(io.data)) io.kind = IO_ZERO;
+    this.detectZeros(io);
     let block = this.blocks.get(index);
     if (block === undefined) {
       const generation = this.pages.generationOf(index);
-      if (generation === 0 && io.kind !== IO_WRITE) {
+      if (generation === 0 && (io.kind === IO_READ || io.kind === IO_ZERO)) {
         if (io.kind === IO_READ) readHole(io);
         this.complete(io, null);
         return;
@@ -244,9 +287,14 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     if (isStream) this.copyAhead.advance(block);
   }
 
+  /** Zeros are not stored as data. Writes smaller than a sub-block are not worth checking. */
+  private detectZeros(io: VolumeIo): void {
+    if (io.kind === IO_WRITE && io.length >= this.subBlockBytes && isZero(io.data)) io.kind = IO_ZERO;
+  }
+
   /** Returns true if the I/O would change an object in a cold region. The block is then locked until it is hot. */
   private waitsForMark(block: Block, io: VolumeIo): boolean {
-    if (io.kind === IO_READ || (block.object === null && io.kind !== IO_WRITE)) return false;
+    if (io.kind === IO_READ || (block.object === null && io.kind === IO_ZERO)) return false;
     if (this.hotSet === null || this.hotSet.use(block.index)) return false;
     this.lockUntilMarked(block);
     return true;
@@ -282,6 +330,10 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Starts an I/O that conflicts with no earlier one. */
   private startOn(block: Block, io: VolumeIo, start: number): void {
+    if (io instanceof BlockLock) {
+      io.grant(block);
+      return;
+    }
     if (this.changesEntry(block, io, start)) {
       if (mayChangeEntry(this, block, changeOf(io, start))) this.startEntryChange(block, io, start);
       else block.queue.push(io);
@@ -316,7 +368,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Returns true if the I/O changes the map entry: a first write, a copy-on-write, or zeroing the whole block. */
   private changesEntry(block: Block, io: VolumeIo, start: number): boolean {
-    if (io.kind === IO_READ || io.length === 0) return false;
+    if (!changes(io.kind) || io.length === 0) return false;
     if (block.object === null) return io.kind === IO_WRITE;
     if (!block.owns(start, io.length, this.rules.unitBytes)) return true;
     return io.kind !== IO_WRITE && this.emptiesBlock(block, start, io.length);
@@ -357,7 +409,7 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Returns true if the I/O changes the whole block, and therefore needs none of its content. */
   coversBlock({ index }: Block, io: VolumeIo): boolean {
-    return io.kind !== IO_READ && io.offset === index * this.blockSizeBytes && io.length >= this.endOfBlock(index);
+    return changes(io.kind) && io.offset === index * this.blockSizeBytes && io.length >= this.endOfBlock(index);
   }
 
   /** Repeats a failed change without the block's objects, if one of them is missing. Returns true if it does. */
@@ -437,12 +489,10 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
 
   /** Completes a whole I/O, or reports the completion of a part to its split. */
   complete(io: VolumeIo, error: ArchipelagoError | null): void {
-    // A discard is advisory. An error would end the guest's fstrim, or pause the guest, when space is needed most.
-    if (error?.code === 'no-space' && io.isDiscard && !this.map.failed) this.complete(io, null);
+    if (this.responses.excusesDiscard(io, error)) this.complete(io, null);
     else if ((error !== null || io.spaceDeadlineMs !== 0) && this.freeSpaceQueue?.holds(io, error)) {
       if (!io.part) this.responses.ended();
-    } else if (io.part) io.done(error);
-    else this.responses.finish(io, error);
+    } else this.responses.finish(io, error);
   }
 
   splitDone(split: Split, io: VolumeIo, error: ArchipelagoError | null): void {
@@ -456,6 +506,8 @@ export class ServedVolume implements SplitOwner, BlockTableOwner {
     if (io.isAbandoned()) this.refuse(io, abandonedError());
     else if (io.offset + io.length > this.sizeBytes)
       this.refuse(io, new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk'));
+    else if (this.writeLog?.isRecorded(io))
+      this.refuse(io, new ArchipelagoError('no-space', 'the store was full, and a later write has replaced the range'));
     else {
       if (!io.part) this.responses.inFlight++;
       const index = Math.floor(io.offset / this.blockSizeBytes);

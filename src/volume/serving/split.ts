@@ -58,6 +58,7 @@ export class Split {
       part.split = this;
       part.kind = io.kind;
       part.isDiscard = io.isDiscard;
+      part.spaceDeadlineMs = io.spaceDeadlineMs;
       part.offset = at;
       part.length = length;
       if (io.kind === IO_READ || io.kind === IO_WRITE)

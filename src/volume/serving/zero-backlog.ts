@@ -44,7 +44,7 @@ class ZeroPart extends VolumeIo {
     this.offset = request.offset;
     this.length = length;
     // The rest of a failed request still frees what it can, but does not wait for free space again.
-    if (request.error !== null) this.spaceDeadlineMs = Number.NEGATIVE_INFINITY;
+    this.spaceDeadlineMs = request.error === null ? request.io.spaceDeadlineMs : Number.NEGATIVE_INFINITY;
   }
 
   override done(error: ArchipelagoError | null): void {

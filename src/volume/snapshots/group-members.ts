@@ -8,7 +8,7 @@ import type { GroupPoint } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { OPEN_TIMEOUT_MS } from '../operations.ts';
 import type { Volume } from '../volume.ts';
-import { cancelReservation, finishSnapshotPoint, takeSnapshotPoint } from './snapshot.ts';
+import { cancelReservation, drainForSnapshot, finishSnapshotPoint, takeSnapshotPoint } from './snapshot.ts';
 
 /** The longest wait of a paused volume for the others, and of any member for a heartbeat of its coordinator. */
 export const GROUP_TIMEOUT_MS = 5000;
@@ -81,6 +81,7 @@ async function runMember(context: VolumeContext, volume: Volume, steps: Coordina
     if (map.hasUnclean) throw new ArchipelagoError('stale-epoch', `volume '${name}' was taken over`);
     if (volume.shrink.isPending) throw new ArchipelagoError('stale-epoch', `volume '${name}' was just shrunk`);
     await map.store.expectFreeSpace?.(map.naming);
+    if (served.writeLog !== null) await drainForSnapshot(served.writeLog);
     await map.shortenJournal();
     const generation = await context.registry.propose<'reserveGeneration'>({ type: 'reserveGeneration', id, epoch });
     try {

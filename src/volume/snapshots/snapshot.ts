@@ -3,6 +3,7 @@ import { ArchipelagoError, type Epoch, type Generation, supports, type VolumeId 
 import type { ScheduleRun, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { mapOf, ownFor } from '../operations.ts';
+import type { ServedLog } from '../serving/served-log.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import type { Volume } from '../volume.ts';
 
@@ -46,6 +47,7 @@ function snapshotFenced(
     // After the snapshot point even an overwrite needs free space, so on a full store guests are better off without the
     // snapshot.
     await map.store.expectFreeSpace?.(map.naming);
+    if (served.writeLog !== null) await drainForSnapshot(served.writeLog);
     // Do most of the checkpoint while I/O continues and the registry command is in flight, so that little is left for
     // the snapshot point.
     const prepared = map.shortenJournal();
@@ -88,8 +90,15 @@ function selectCommand(run?: ScheduleRun, exporter?: string) {
   return { type: 'snapshot' } as const;
 }
 
+/** Runs while I/O continues, and before the journal is shortened, because write-homes lengthen it. */
+export async function drainForSnapshot(writeLog: ServedLog): Promise<void> {
+  await writeLog.suspend();
+  writeLog.expectDrained();
+}
+
 /** The volume must be drained. */
 export async function takeSnapshotPoint(served: ServedVolume, generation: Generation) {
+  served.writeLog?.expectDrained();
   const closed = [...served.map.liveGenerations];
   const point = await served.map.createSnapshotPoint(generation);
   served.forgetBlocks();

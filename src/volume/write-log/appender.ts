@@ -14,6 +14,8 @@ import type { Slots } from './slots.ts';
 export const FRAMES_IN_FLIGHT = 4;
 /** How long a frame waits for the writes that clients send in response to acknowledgements. */
 const GATHER_MS = 0.2;
+/** Bounds that wait where the clock does not advance between turns of the event loop. */
+const GATHER_TURNS = 100;
 
 export interface SentFrame extends Frame {
   readonly records: readonly VolumeIo[];
@@ -49,6 +51,7 @@ export class Appender {
   private isScheduled = false;
   private awaitedRecords = 0;
   private gatherUntilMs = 0;
+  private gatherTurns = 0;
 
   constructor(owner: AppenderOwner, options: AppenderOptions) {
     this.owner = owner;
@@ -92,7 +95,8 @@ export class Appender {
 
   private readonly sendQueued = (): void => {
     this.isScheduled = false;
-    if (this.queued < this.awaitedRecords && this.options.clock.nowMs() < this.gatherUntilMs) this.schedule();
+    const mayWait = this.queued < this.awaitedRecords && this.gatherTurns-- > 0;
+    if (mayWait && this.options.clock.nowMs() < this.gatherUntilMs) this.schedule();
     else while (this.maySend) this.send();
   };
 
@@ -151,6 +155,7 @@ export class Appender {
     const expected = this.queued + (this.inFlight[0]?.records.length ?? 0);
     this.awaitedRecords = Math.min(expected, Math.floor(outstanding / FRAMES_IN_FLIGHT));
     this.gatherUntilMs = this.options.clock.nowMs() + GATHER_MS;
+    this.gatherTurns = GATHER_TURNS;
   }
 
   private failed({ sequence }: SentFrame, error: unknown): void {

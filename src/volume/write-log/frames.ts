@@ -98,9 +98,11 @@ export class FrameCodec {
     return bytes;
   }
 
-  /** Returns the frames of a slot, whose records may refer to `content`. Throws `corrupt` or `unsupported-version`. */
-  decode(slot: number, content: Uint8Array): Frame[] {
-    const frames: Frame[] = [];
+  /**
+   * Adds the frames of a slot to `frames`. Their records may refer to `content`. Throws `corrupt` or
+   * `unsupported-version` at the first frame that it cannot read.
+   */
+  decode(slot: number, content: Uint8Array, frames: Frame[] = []): Frame[] {
     for (let at = 0; at < content.byteLength; ) {
       const damaged = (cause: string) => damagedLog(this.logId, `the frame at byte ${at} of slot ${slot} ${cause}`);
       const rest = viewOf(content.subarray(at));

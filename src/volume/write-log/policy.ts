@@ -11,24 +11,23 @@ const TRACKED_BLOCKS = 4096;
 const MIN_DEPTH = 2;
 const MIN_RECENT_SHARE = 0.75;
 /** A sequential run of this length stays in place, where the store joins its writes. */
-const STREAM_BYTES = 64 * 1024;
+export const STREAM_BYTES = 64 * 1024;
 /** The number of writes that each moving average follows. */
 const DEPTH_WINDOW = 16;
 const SHARE_WINDOW = 64;
 
 export class LogPolicy {
   private readonly blockSizeBytes: number;
-  private readonly minDepth: number;
+  private readonly isErasureCoded: () => boolean;
   /** Pairs of a block's number and `writtenBytes` after its last write. A volume without small writes has none. */
   private lastWrites: Float64Array | null = null;
   private writtenBytes = 0;
   private meanDepth = 1;
   private recentShare = 0;
 
-  /** An overwrite on an erasure-coded pool reads its stripe, so even a single writer gains there. */
-  constructor(blockSizeBytes: number, isErasureCoded: boolean) {
+  constructor(blockSizeBytes: number, isErasureCoded: () => boolean) {
     this.blockSizeBytes = blockSizeBytes;
-    this.minDepth = isErasureCoded ? 0 : MIN_DEPTH;
+    this.isErasureCoded = isErasureCoded;
   }
 
   /** Must be called once for each small write. `depth` counts the outstanding changes, including this one. */
@@ -43,6 +42,7 @@ export class LogPolicy {
     this.meanDepth += (depth - this.meanDepth) / DEPTH_WINDOW;
     this.recentShare += (Number(isRecent) - this.recentShare) / SHARE_WINDOW;
     if (!isRecent || precedingBytes >= STREAM_BYTES) return false;
-    return this.meanDepth >= this.minDepth && this.recentShare >= MIN_RECENT_SHARE;
+    // An overwrite on an erasure-coded pool reads its stripe, so even a single writer gains there.
+    return this.recentShare >= MIN_RECENT_SHARE && (this.meanDepth >= MIN_DEPTH || this.isErasureCoded());
   }
 }

@@ -11,6 +11,9 @@ import { ArchipelagoError, EMPTY, SerialQueue } from '../../base/index.ts';
 import type { SlotStore } from '../../blocker/index.ts';
 import { damagedLog, type Frame, type FrameCodec, type FrameHeader, PAGE_BYTES } from './frames.ts';
 
+/** The size of a slot that must be emptied before it takes another frame. */
+const DAMAGED = Number.MAX_SAFE_INTEGER;
+
 export interface SlotsOwner {
   /** The store has refused a write for lack of space. */
   storeFull(): void;
@@ -28,21 +31,28 @@ interface Slot {
 export class Slots {
   private readonly store: SlotStore;
   private readonly owner: SlotsOwner;
+  private readonly maxOpenBytes: number;
   /** A longer slot takes no further frame. */
-  private readonly openBytes: number;
+  private openBytes: number;
   private readonly slots: Slot[] = [];
   /** Counts that overtook each other would uncount a slot. */
   private readonly creations = new SerialQueue();
   private counted = 0;
   private storedStart = 1;
   private spareSlots = 0;
-  private isTrimming = false;
+  private trimming: Promise<void> | null = null;
   private isStopped = false;
 
   constructor(store: SlotStore, owner: SlotsOwner, openBytes: number) {
     this.store = store;
     this.owner = owner;
+    this.maxOpenBytes = openBytes;
     this.openBytes = openBytes;
+  }
+
+  /** Keeps the open and spare slots in proportion to the overlay's limit. */
+  fitTo(limitBytes: number): void {
+    this.openBytes = Math.min(this.maxOpenBytes, limitBytes / 4);
   }
 
   /** True if more than one empty frame keeps slots from being reused. Void frames do so too. */
@@ -59,11 +69,36 @@ export class Slots {
     if (this.counted > 0) await this.store.sealHeader();
     return contents.flatMap((content, index) => {
       if (content === null) throw damagedLog(codec.logId, `slot ${index} is missing`);
-      const frames = codec.decode(index, content);
-      const last = frames.reduce((highest, { sequence }) => Math.max(highest, sequence), 0);
-      this.slots.push({ index, bytes: content.byteLength, last, isBusy: false });
-      return frames;
+      return this.adopt(index, content.byteLength, codec.decode(index, content));
     });
+  }
+
+  /** Follows a `takeOver` that has found damage. Replaces missing slots, and resolves to the readable frames. */
+  async salvage(codec: FrameCodec): Promise<Frame[]> {
+    const { store } = this;
+    const all: Frame[][] = [];
+    // The count may be what is lost.
+    for (let index = 0; ; index++) {
+      const content = await store.sealAndRead(index);
+      if (content === null && index >= this.counted) break;
+      if (content === null) await store.create(index);
+      const frames: Frame[] = [];
+      try {
+        codec.decode(index, content ?? EMPTY, frames);
+      } catch (error) {
+        if (!(error instanceof ArchipelagoError && error.code === 'corrupt')) throw error;
+      }
+      all.push(this.adopt(index, DAMAGED, frames));
+    }
+    this.counted = all.length;
+    await store.setCount(this.counted);
+    return all.flat();
+  }
+
+  private adopt(index: number, bytes: number, frames: Frame[]): Frame[] {
+    const last = frames.reduce((highest, { sequence }) => Math.max(highest, sequence), 0);
+    this.slots[index] = { index, bytes, last, isBusy: false };
+    return frames;
   }
 
   /** Stores a frame, even in a full store: later frames may be stored already, and a gap would void them. */
@@ -93,6 +128,10 @@ export class Slots {
     this.trim();
   }
 
+  async trimmed(): Promise<void> {
+    while (this.trimming !== null) await this.trimming;
+  }
+
   stop(): void {
     this.isStopped = true;
   }
@@ -118,25 +157,29 @@ export class Slots {
   private async create(index: number): Promise<void> {
     if (index > this.counted) throw new ArchipelagoError('unavailable', `slot ${this.counted} could not be created`);
     await this.store.create(index);
+    // It may be left from a log whose header was lost.
+    await this.store.write(index, 0, EMPTY, true);
     await this.store.setCount(index + 1);
     this.counted = index + 1;
   }
 
   /** Empties one slot at a time, so that appends find the others free. */
   private trim(): void {
-    if (this.isTrimming || this.isStopped) return;
+    if (this.trimming !== null || this.isStopped) return;
     const slot = this.slots.filter((each) => each.bytes > 0 && this.isReusable(each))[this.spareSlots];
     if (slot === undefined) return;
-    this.isTrimming = true;
     slot.isBusy = true;
-    this.store.write(slot.index, 0, EMPTY, true).then(
+    this.trimming = this.store.write(slot.index, 0, EMPTY, true).then(
       () => {
-        this.isTrimming = false;
+        this.trimming = null;
         slot.isBusy = false;
         slot.bytes = 0;
         this.trim();
       },
-      (error: unknown) => this.owner.stop(ArchipelagoError.from(error, `emptying slot ${slot.index}`)),
+      (error: unknown) => {
+        this.trimming = null;
+        this.owner.stop(ArchipelagoError.from(error, `emptying slot ${slot.index}`));
+      },
     );
   }
 }

@@ -4,7 +4,7 @@ import type { Piece } from './overlay.ts';
 
 /**
  * The volume below a write log: its map and block objects. It must execute overlapping operations in the order of the
- * calls. It confirms the ownership before a change and before a response, and fences earlier owners. A change that has
+ * calls. It confirms the ownership before a response, and fences earlier owners. A change that has
  * failed may have had any part of its effect, but has none later.
  */
 export interface VolumeBelow {
@@ -12,7 +12,7 @@ export interface VolumeBelow {
   readonly changesInFlight: number;
   /** Returns true if a write in place would need a map record. A wrong result costs only time. */
   changesEntry(write: VolumeIo): boolean;
-  /** Returns true if the write touches a block on the damage record. */
+  /** Returns true if the write may touch a block on the damage record. */
   isDamaged(write: VolumeIo): boolean;
   /** Executes an I/O and responds to it. */
   passOn(io: VolumeIo): void;

@@ -20,11 +20,13 @@ const RETRY_MS = 1000;
 export interface WriteHomeOwner {
   isLocked(range: Range): boolean;
   storeFull(): void;
-  /** Called after each write-home, and when failed ones may be repeated. */
   homeEnded(error: ArchipelagoError | null): void;
+  /** Failed write-homes may be repeated. */
+  retryHomes(): void;
 }
 
 export interface WriteHomeOptions {
+  readonly blockSizeBytes: number;
   readonly overlay: LogOverlay;
   readonly below: VolumeBelow;
   readonly pool: BufferPool;
@@ -80,6 +82,17 @@ export class WriteHome {
     for (const [, ended] of running) await ended;
   }
 
+  /** Copies the dirty sectors of a locked range within one block to the volume below. They stay dirty. */
+  async writeLocked(range: Range): Promise<ArchipelagoError | null> {
+    const { overlay, pool, blockSizeBytes } = this.options;
+    const dirty = overlay.dirtyIn(range);
+    if (dirty.length === 0) return null;
+    const { pieces, buffer } = overlay.copyOf(dirty);
+    const error = await this.write({ index: Math.floor(range.offset / blockSizeBytes) }, pieces, false);
+    pool.release(buffer);
+    return error;
+  }
+
   /** Ends the delay of the failed blocks. */
   endDelay(): void {
     this.retryTimer?.cancel();
@@ -108,7 +121,11 @@ export class WriteHome {
     this.owner.homeEnded(error);
   }
 
-  private write({ index }: LoggedBlock, pieces: Piece[], evenWhenFull: boolean): Promise<ArchipelagoError | null> {
+  private write(
+    { index }: Pick<LoggedBlock, 'index'>,
+    pieces: Piece[],
+    evenWhenFull: boolean,
+  ): Promise<ArchipelagoError | null> {
     return this.options.below.writeHome(index, pieces, evenWhenFull).then(
       () => null,
       (error: unknown) => ArchipelagoError.from(error, `writing logged data to block ${index}`),
@@ -120,7 +137,7 @@ export class WriteHome {
     this.delayed.add(block);
     this.retryTimer ??= this.options.clock.setTimer(RETRY_MS, () => {
       this.endDelay();
-      this.owner.homeEnded(null);
+      this.owner.retryHomes();
     });
   }
 }

@@ -9,10 +9,12 @@
  * 3. appends a cancel: for its whole range, or after an error only for the records that are home;
  * 4. unlocks the range and responds.
  *
+ * Records have whole sectors. A change that splits a sector locks and cancels all of it, and first writes it home.
+ *
  * Invariant: the volume's content is the volume below, with the frames from the stored `start` on applied in order.
  * Acknowledgements and reads reflect only that content, and overlapping changes take effect in their order of arrival.
  */
-import { ArchipelagoError, type BufferPool, type Clock, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type BufferPool, type Clock, SECTOR_BYTES, type Timer } from '../../base/index.ts';
 import type { RecordCipher, SlotStore } from '../../blocker/index.ts';
 import { abandonedError, IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
@@ -20,7 +22,7 @@ import { Appender, FRAMES_IN_FLIGHT, type SentFrame } from './appender.ts';
 import { FrameCodec, type Range } from './frames.ts';
 import { LogOverlay } from './overlay.ts';
 import { LogPolicy } from './policy.ts';
-import { selectReplay } from './replay.ts';
+import { salvageReplay, selectReplay } from './replay.ts';
 import { Slots } from './slots.ts';
 import type { VolumeBelow } from './volume-below.ts';
 import { LOG_FACTOR, overlaps, WriteHome } from './write-home.ts';
@@ -30,11 +32,24 @@ const SIZES = { slotBytes: 4 << 20, frameBytes: 1 << 20, loggedBytes: 32 << 10 }
 /** A cancel of this range only makes the log append a frame. */
 const NO_RANGE: Range = { offset: 0, length: 0 };
 
+/** Totals that several logs may share. */
+export interface LogCounters {
+  loggedWrites: number;
+  loggedBytes: number;
+  frames: number;
+  writeHomes: number;
+  replayedFrames: number;
+}
+
+export function newLogCounters(): LogCounters {
+  return { loggedWrites: 0, loggedBytes: 0, frames: 0, writeHomes: 0, replayedFrames: 0 };
+}
+
 export interface WriteLogOptions {
   readonly logId: number;
   readonly epoch: number;
   readonly blockSizeBytes: number;
-  readonly isErasureCoded: boolean;
+  readonly isErasureCoded: () => boolean;
   readonly store: SlotStore;
   readonly below: VolumeBelow;
   readonly cipher?: RecordCipher | undefined;
@@ -44,6 +59,7 @@ export interface WriteLogOptions {
   readonly later: (run: () => void) => void;
   /** Called once when the log stops, before its I/O fails. Only a takeover can continue it. */
   readonly onStopped: (error: ArchipelagoError) => void;
+  readonly counters?: LogCounters;
   /** The maximum sizes of a slot, a frame and a logged write. */
   readonly sizes?: typeof SIZES;
 }
@@ -65,6 +81,15 @@ class Cancel extends VolumeIo {
   }
 }
 
+function hasWholeSectors({ offset, length }: Range): boolean {
+  return offset % SECTOR_BYTES === 0 && length % SECTOR_BYTES === 0;
+}
+
+function sectorsOf({ offset, length }: Range): Range {
+  const start = offset - (offset % SECTOR_BYTES);
+  return { offset: start, length: Math.ceil((offset + length) / SECTOR_BYTES) * SECTOR_BYTES - start };
+}
+
 export class WriteLog {
   private readonly options: WriteLogOptions;
   private readonly below: VolumeBelow;
@@ -75,6 +100,7 @@ export class WriteLog {
   private readonly overlay: LogOverlay;
   private readonly homes: WriteHome;
   private readonly policy: LogPolicy;
+  private readonly counters: LogCounters;
   /** The changes in place that overlap records. */
   private readonly locks: Range[] = [];
   /** The first change waits for a lock or for memory, and the others keep their order behind it. */
@@ -86,6 +112,8 @@ export class WriteLog {
   private readonly drains: Settle[] = [];
   private isOpen = false;
   private limitBytes = 0;
+  /** The log holds more than a new limit allows. Writes go in place meanwhile, because that can last long. */
+  private isOverdrawn = false;
   private isFull = false;
   private isIdle = false;
   private lastLoggedMs = 0;
@@ -103,15 +131,24 @@ export class WriteLog {
     this.overlay = new LogOverlay(options.blockSizeBytes, options.pool);
     this.homes = new WriteHome(this, { ...options, overlay: this.overlay });
     this.policy = new LogPolicy(options.blockSizeBytes, options.isErasureCoded);
+    this.counters = options.counters ?? newLogCounters();
   }
 
   /**
    * Seals and replays the log, also after a handover. It must succeed before any other call but `stop`, and writes
-   * nothing home. `recordedEnd` is the last `end` that the registry has, or 0.
+   * nothing home. `recordedEnd` is the last `end` that the registry has, or 0. With `acceptsLoss`, a damaged log is
+   * replayed as far as it is readable, and is intact again once it is drained and trimmed.
    */
-  async takeOver(recordedEnd: number): Promise<void> {
-    const stored = await this.slots.takeOver(this.codec);
-    const { start, frames, end } = selectReplay(this.options.logId, stored, recordedEnd);
+  async takeOver(recordedEnd: number, acceptsLoss = false) {
+    let damage: ArchipelagoError | null = null;
+    const { start, frames, end } = await this.slots
+      .takeOver(this.codec)
+      .then((stored) => selectReplay(this.options.logId, stored, recordedEnd))
+      .catch(async (error: unknown) => {
+        if (!(acceptsLoss && error instanceof ArchipelagoError && error.code === 'corrupt')) throw error;
+        damage = error;
+        return salvageReplay(await this.slots.salvage(this.codec));
+      });
     this.overlay.startAt(start);
     for (const frame of frames) {
       for (const record of frame.records) if (record.data.byteLength > 0) this.overlay.reserve(record);
@@ -120,10 +157,12 @@ export class WriteLog {
     this.appender.startAt(end);
     this.releaseSlots(start);
     // If only a void frame has this `start`, no recorded end would reveal its loss.
-    if (start > (frames.at(-1)?.start ?? 1)) await this.cancel([NO_RANGE]);
+    if (start > (frames.at(-1)?.start ?? 1) || damage !== null) await this.cancel([NO_RANGE]);
     if (this.failure !== null) throw this.failure;
     this.isOpen = true;
     if (this.isInUse) this.recordActivity();
+    this.counters.replayedFrames += frames.length;
+    return { frames: frames.length, damage: damage as ArchipelagoError | null };
   }
 
   /** The first frame that is not applied. The registry records it, so that a takeover detects lost frames. */
@@ -141,16 +180,39 @@ export class WriteLog {
     return this.homes.error;
   }
 
-  /** Returns the blocks that the volume below has outdated data for, in any order. */
-  dirtyBlocks(): number[] {
-    const indexes: number[] = [];
-    for (let block = this.overlay.oldest; block !== null; block = block.newer) indexes.push(block.index);
-    return indexes;
+  /** True if the volume below has all logged data, and a replay would apply nothing. */
+  get isDrained(): boolean {
+    return !this.isInUse;
+  }
+
+  /** Returns true if a replay could undo a change of the range. */
+  isRecorded(range: Range): boolean {
+    return !this.overlay.isEmpty && this.overlay.isRecorded(range);
+  }
+
+  /** Returns the parts of a range that the volume below has outdated data for, ascending. */
+  dirtyIn(range: Range): Range[] {
+    return this.overlay.dirtyIn(range);
+  }
+
+  /** Like `dirtyIn`, but returns whole blocks, which takes less time. */
+  dirtyBlocksIn(range: Range): Range[] {
+    const blocks: Range[] = [];
+    for (let block = this.overlay.oldest; block !== null; block = block.newer) blocks.push(this.overlay.rangeOf(block));
+    return blocks.filter((block) => overlaps(block, range)).sort((a, b) => a.offset - b.offset);
+  }
+
+  /** Returns true if the I/O is a write that a record can hold. */
+  isLoggable(io: VolumeIo): boolean {
+    return io.kind === IO_WRITE && io.length > 0 && io.length <= this.loggedBytes && hasWholeSectors(io);
   }
 
   /** Sets the memory of the overlay. With 0, which is the initial limit, all goes home and nothing is logged. */
   setLimit(bytes: number): void {
+    const isLowered = bytes < this.limitBytes || this.limitBytes === 0;
     this.limitBytes = bytes;
+    this.isOverdrawn ||= isLowered && !this.hasRoom;
+    if (bytes > 0) this.slots.fitTo(bytes);
     this.advance();
   }
 
@@ -182,6 +244,11 @@ export class WriteLog {
     });
   }
 
+  /** Resolves when no slot waits to be emptied, or the log has stopped. */
+  trimmed(): Promise<void> {
+    return this.slots.trimmed();
+  }
+
   /** Ends the log, and fails the I/O that it holds. The volume below must still complete its operations in flight. */
   stop(error: ArchipelagoError): void {
     if (this.failure !== null) return;
@@ -203,6 +270,7 @@ export class WriteLog {
   }
 
   applied(frame: SentFrame): void {
+    this.counters.frames++;
     this.overlay.apply(frame);
     this.overlay.expire(frame.start);
     this.releaseSlots(frame.start);
@@ -219,8 +287,13 @@ export class WriteLog {
     return false;
   }
 
+  retryHomes(): void {
+    this.advance();
+  }
+
   homeEnded(error: ArchipelagoError | null): void {
-    if (error !== null) this.endDrains(error);
+    if (error === null) this.counters.writeHomes++;
+    else this.endDrains(error);
     this.advance();
   }
 
@@ -274,29 +347,34 @@ export class WriteLog {
       this.pays = null;
       if (io.isAbandoned()) this.below.respond(io, abandonedError());
       else if (isLogged) this.log(io);
-      else if (this.overlay.isEmpty || !this.overlay.isRecorded(io)) this.below.passOn(io);
+      else if (!this.isRecorded(io)) this.below.passOn(io);
       else void this.overwriteRecords(io);
     }
     this.isStarting = false;
   }
 
   private shouldLog(io: VolumeIo): boolean {
-    if (io.kind !== IO_WRITE || io.length === 0 || io.length > this.loggedBytes || !this.isLogging) return false;
+    if (!this.isLogging || !this.isLoggable(io)) return false;
+    this.isOverdrawn &&= !this.hasRoom;
+    if (this.isOverdrawn) return false;
     this.pays ??= this.policy.observe(io, this.below.changesInFlight, this.limitBytes);
     return (this.pays || this.overlay.isRecorded(io) || this.below.changesEntry(io)) && !this.below.isDamaged(io);
   }
 
   private log(write: VolumeIo): void {
+    this.counters.loggedWrites++;
+    this.counters.loggedBytes += write.length;
     this.overlay.reserve(write);
     this.appender.add(write);
     this.recordActivity();
   }
 
   private async overwriteRecords(io: VolumeIo): Promise<void> {
-    const range = { offset: io.offset, length: io.length };
+    const range = sectorsOf(io);
     this.locks.push(range);
     await this.homes.settled(range);
-    const error = this.failure ?? (await this.execute(io));
+    const splitError = hasWholeSectors(io) ? null : await this.writeEdgesHome(range);
+    const error = this.failure ?? splitError ?? (await this.execute(io));
     const cancelError = await (error === null ? this.cancel([range]) : this.cancelHomeRecords(range));
     this.locks.splice(this.locks.indexOf(range), 1);
     this.below.respond(io, error ?? cancelError);
@@ -306,13 +384,24 @@ export class WriteLog {
     this.advance();
   }
 
+  private async writeEdgesHome({ offset, length }: Range): Promise<ArchipelagoError | null> {
+    let error = await this.applyReserved();
+    for (const edge of new Set([offset, offset + length - SECTOR_BYTES]))
+      error ??= await this.homes.writeLocked({ offset: edge, length: SECTOR_BYTES });
+    return error;
+  }
+
+  /** Earlier writes become dirty only when they are applied. */
+  private async applyReserved(): Promise<ArchipelagoError | null> {
+    return this.overlay.reservedPages > 0 ? this.cancel([NO_RANGE]) : null;
+  }
+
   /**
    * A failed change may have written a part of its range. Dirty sectors hide that part, but elsewhere reads would
    * return it until a replay undid it.
    */
   private async cancelHomeRecords(range: Range): Promise<ArchipelagoError | null> {
-    // Earlier writes to the range become dirty only when they are applied.
-    if (this.overlay.reservedPages > 0) await this.cancel([NO_RANGE]);
+    await this.applyReserved();
     return this.cancel(this.overlay.recordedHomeIn(range));
   }
 

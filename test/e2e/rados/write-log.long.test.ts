@@ -43,7 +43,7 @@ async function takeOver(store: BlockStore, epoch: number, below: Uint8Array, rec
     logId: 1,
     epoch,
     blockSizeBytes: 4 * MIB,
-    isErasureCoded: false,
+    isErasureCoded: () => false,
     store: (await openMap(store, epoch)).openSlots()!,
     below: volumeIn(below),
     cipher: store.cipher,

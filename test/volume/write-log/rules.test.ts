@@ -44,7 +44,7 @@ it.each([
   { load: 'over 32 GiB', depth: 16, rangeMib: 32 * 1024, share: 0 },
   { load: 'in sequence', depth: 16, rangeMib: 0, share: 0 },
 ])('the policy logs $share of the overwrites $load', ({ depth, rangeMib, isErasureCoded = false, share }) => {
-  const policy = new LogPolicy(4 * MIB, isErasureCoded);
+  const policy = new LogPolicy(4 * MIB, () => isErasureCoded);
   const random = new Prng(1);
   const decisions = Array.from({ length: 20_000 }, (_, count) => {
     const offset = 4096 * (rangeMib === 0 ? count : random.below(256 * rangeMib));
