@@ -33,3 +33,20 @@ it('records nothing after the log is closed', async () => {
   await time.pass(RECORD_END_MS);
   expect(lengths).toEqual([100]);
 });
+
+it('records the end of the write log with the last known end of the journal, and keeps it', async () => {
+  const { clock } = new Host('owner', new Time().scheduler, 1, () => undefined);
+  const ends: unknown[] = [];
+  const previous = { segment: 2, length: 50, frames: 7 };
+  const noted = new DurableEnd({ record: async (end) => ends.push(end), previous, clock }, silentLog);
+  noted.advanceFrames(7);
+  await noted.record();
+  noted.advanceFrames(9);
+  await noted.record();
+  noted.advance({ segment: 3, length: 10 });
+  await noted.record();
+  expect(ends).toEqual([
+    { segment: 2, length: 50, frames: 9 },
+    { segment: 3, length: 10, frames: 9 },
+  ]);
+});

@@ -1,0 +1,110 @@
+import { describe, expect, it } from 'vitest';
+import { nextTurn } from '../../../chaos/fixtures/served-volume.ts';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { silentLog } from '../../../src/base/index.ts';
+import type { LogSpace } from '../../../src/blocker/index.ts';
+import { LogBudget, MAX_LIMIT_BYTES, selectLimit } from '../../../src/volume/write-log/budget.ts';
+
+const MIB = 1 << 20;
+const MEMORY = 256 * MIB;
+const AMPLE: LogSpace = { slotBytes: 2 ** 50, slots: Infinity, blockBytes: 2 ** 50, isErasureCoded: false };
+
+const writers = (count: number, heldBytes = 0) => Array.from({ length: count }, () => ({ isWriting: true, heldBytes }));
+
+describe('the limit of a writer', () => {
+  it.each([
+    [1, MAX_LIMIT_BYTES],
+    [4, MAX_LIMIT_BYTES],
+    [512, MIB / 4],
+    [2000, 0],
+  ])('shares the memory among %i', (count, limitBytes) => {
+    expect(selectLimit(MEMORY, AMPLE, 3, writers(count))).toBe(limitBytes);
+  });
+
+  it('leaves out what other logs hold beyond their share', () => {
+    const replayed = { isWriting: false, heldBytes: 96 * MIB };
+    expect(selectLimit(MEMORY, AMPLE, 3, [...writers(4), replayed])).toBe(8 * MIB);
+    expect(selectLimit(MEMORY, AMPLE, 3, [...writers(4, 32 * MIB), ...writers(4)])).toBe(8 * MIB);
+  });
+
+  it.each([
+    [{ slotBytes: 64 * MIB }, 2 * MIB],
+    [{ slotBytes: MIB }, 0],
+    [{ blockBytes: 8 * MIB }, 2 * MIB],
+    [{ blockBytes: 0 }, 0],
+    [{ slots: 100 }, 0],
+  ])('is bounded on two nodes by %o', (space, limitBytes) => {
+    expect(selectLimit(MEMORY, { ...AMPLE, ...space }, 2, writers(1))).toBe(limitBytes);
+  });
+});
+
+describe('a budget', () => {
+  function start(memoryBytes = MEMORY) {
+    const clock = new ManualClock();
+    const store = { measurements: 0, measure: async () => AMPLE };
+    const measure = () => {
+      store.measurements++;
+      return store.measure();
+    };
+    const budget = new LogBudget({
+      memoryBytes: () => memoryBytes,
+      countNodes: () => 1,
+      measure,
+      clock,
+      log: silentLog,
+    });
+    const log = {
+      isWriting: true,
+      heldBytes: 0,
+      limitBytes: 0,
+      resumptions: 0,
+      poll: () => undefined,
+      setLimit: (bytes: number) => Object.assign(log, { limitBytes: bytes }),
+      spaceFreed: () => log.resumptions++,
+    };
+    const pass = async (seconds: number) => {
+      for (let second = 0; second < seconds; second++) {
+        clock.advance(1000);
+        await nextTurn();
+      }
+    };
+    budget.add(log);
+    return { store, log, pass };
+  }
+
+  it('grants nothing without a recent measurement', async () => {
+    const { store, log, pass } = start();
+    expect(log.limitBytes).toBe(0);
+    await nextTurn();
+    store.measure = () => new Promise(() => undefined);
+    await pass(30);
+    expect(log.limitBytes).toBe(MAX_LIMIT_BYTES);
+    await pass(31);
+    expect(log.limitBytes).toBe(0);
+  });
+
+  it('resumes logging only once a full store has space again', async () => {
+    const { store, log, pass } = start();
+    await nextTurn();
+    log.resumptions = 0;
+    store.measure = async () => ({ ...AMPLE, blockBytes: 0 });
+    await pass(11);
+    expect(log).toMatchObject({ limitBytes: 0, resumptions: 0 });
+    store.measure = async () => AMPLE;
+    await pass(5);
+    expect(log).toMatchObject({ limitBytes: MAX_LIMIT_BYTES, resumptions: 1 });
+  });
+
+  it('measures nothing without writers', async () => {
+    const { store, log, pass } = start();
+    log.isWriting = false;
+    await pass(20);
+    expect([store.measurements, log.limitBytes]).toEqual([1, 0]);
+  });
+
+  it('measures nothing without memory', async () => {
+    const { store, log, pass } = start(0);
+    await pass(20);
+    expect([store.measurements, log.limitBytes]).toEqual([0, 0]);
+  });
+});
