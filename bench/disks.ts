@@ -15,6 +15,8 @@
  * - `cache`: with that latency, and a disk cache of 160 MiB under the temporary directory, which it reads with direct
  *   I/O. The faults hit a cache on a loop device. Memory is that of the data process.
  * - `pgbench`: four clients at scale 10, with that latency, over NBD on all sides. See `disks/postgres.ts`.
+ * - `log`: three OSDs with BlueStore's settings for SSDs, and three replicas. Archipelago's rates and costs include a
+ *   drain of the write log at the end of each turn. Where the log is used, its turns are up to seven times as long.
  * - `thin` and `space` count allocated bytes in one run, and need no idle machine.
  *
  * The other figures:

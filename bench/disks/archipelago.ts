@@ -9,7 +9,7 @@ import { eventually } from '../../chaos/process/wait.ts';
 import { nodePaths } from '../../src/daemon/layout.ts';
 import { collect } from '../support/collection.ts';
 import type { Undoing } from '../support/interruptible.ts';
-import { DATA, withNbd } from '../support/nbd.ts';
+import { BLOCK_BYTES, DATA, withNbd } from '../support/nbd.ts';
 import { type Access, type Backend, type Disk, nbdTarget } from './backend.ts';
 import { CacheControl, type CachePlace } from './disk-cache.ts';
 import { DISK_CACHE_BYTES } from './loads.ts';
@@ -33,6 +33,8 @@ export interface CephStore {
   /** The size of the owner's block cache, if it is not the default. */
   readonly cacheBytes?: number;
   readonly diskCache?: CachePlace;
+  /** The pool for block objects, if it is not the default. */
+  readonly blocksPool?: string;
 }
 
 /** Null selects this checkout, and the `file` store. */
@@ -50,6 +52,7 @@ export async function startArchipelago(
   await cluster.up(
     ...upArguments,
     ...(ceph === null ? [] : ['--store', 'rados', '--ceph-conf', ceph.confFile]),
+    ...(ceph?.blocksPool === undefined ? [] : ['--ceph-blocks-pool', ceph.blocksPool]),
     ...(place === undefined ? [] : ['--disk-cache', place.directory, '--disk-cache-size', `${DISK_CACHE_BYTES}`]),
   );
   if (ceph?.cacheBytes !== undefined) await resizeCache(cluster, ceph.cacheBytes);
@@ -118,6 +121,7 @@ class Volumes implements Backend {
   readonly directory: string | null;
   private readonly cluster: Cluster;
   private count = 0;
+  private emptySnapshot: Promise<string> | null = null;
 
   constructor(cluster: Cluster, directory: string | null) {
     this.cluster = cluster;
@@ -130,6 +134,22 @@ class Volumes implements Backend {
 
   withExport<Result>({ name }: Disk, body: (uri: string) => Promise<Result>): Promise<Result> {
     return body(this.cluster.uri(name, OWNER));
+  }
+
+  /**
+   * A diff needs the volume's map root, so the owner writes its log home and checkpoints the map. Unlike a snapshot or
+   * a release, it leaves the volume as it is for the next turn.
+   */
+  async drain({ name }: Disk): Promise<void> {
+    this.emptySnapshot ??= this.createEmptySnapshot();
+    await this.cluster.admin(OWNER).call('GET', `${volumePath(await this.emptySnapshot, 'diff')}?to=${name}`);
+  }
+
+  private async createEmptySnapshot(): Promise<string> {
+    const { name } = await this.create(BLOCK_BYTES);
+    const snapshot = `snapshot-${this.count++}`;
+    await this.cluster.admin(OWNER).call('POST', volumePath(name, 'snapshot'), { name: snapshot });
+    return snapshot;
   }
 
   private async add(path: string, body: object): Promise<Disk> {

@@ -8,6 +8,8 @@ export interface Backend {
   create(sizeBytes: number): Promise<Disk>;
   /** Provides the disk over NBD, for I/O that is not measured. */
   withExport<Result>(disk: Disk, body: (uri: string) => Promise<Result>): Promise<Result>;
+  /** Resolves when all acknowledged writes are in their final place, if the backend has a write log. */
+  drain?(disk: Disk): Promise<void>;
 }
 
 /** Disks stay until the benchmark ends, because a removal would load the store during the next turn. */

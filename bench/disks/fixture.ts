@@ -1,9 +1,10 @@
 /** Starts a store with Archipelago and its peers on it. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { createErasureCodedPool } from '../../chaos/ceph/cluster.ts';
 import { run } from '../../chaos/process/programs.ts';
 import { mountStallingDisk } from '../../chaos/process/stalling-disk.ts';
-import { buildBinding, speedUpSnapshots, startBenchCeph } from '../support/ceph.ts';
+import { buildBinding, speedUpSnapshots, startBenchCeph, useSsdSettings } from '../support/ceph.ts';
 import { createDirectory, type Undoing } from '../support/interruptible.ts';
 import { type Archipelago, type CephStore, startArchipelago } from './archipelago.ts';
 import type { Access } from './backend.ts';
@@ -15,6 +16,8 @@ import { DISK_CACHE_BYTES, type FixtureKind, MIB, type PeerName } from './loads.
 import { buildOsdLatency, type OsdLatency } from './osd-latency.ts';
 import { Databases } from './postgres.ts';
 import { DiskSupply } from './supply.ts';
+
+const ERASURE_CODED_POOL = 'erasure-coded';
 
 export interface FixtureOptions {
   readonly peers: readonly PeerName[];
@@ -44,7 +47,7 @@ interface Store extends Pick<Fixture, 'peers' | 'count'> {
 
 export async function startFixture(undoing: Undoing, kind: FixtureKind, options: FixtureOptions): Promise<Fixture> {
   const { ceph, latency, peers, count }: Store =
-    kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind !== 'ceph');
+    kind === 'file' ? createFileStore(undoing) : await startCephStore(undoing, options, kind);
   const { against } = options;
   const startCached = async (checkout: string | null, upArguments: readonly string[] = []) => {
     await buildReadHelper(checkout ?? join(import.meta.dirname, '../..'));
@@ -86,20 +89,25 @@ function createFileStore({ atEnd }: Undoing): Store {
   return { ceph: null, latency: null, peers, count: async () => countDevice(directory) };
 }
 
-export async function startCephStore(undoing: Undoing, { against }: FixtureOptions, isUncached = false) {
+export async function startCephStore(undoing: Undoing, { against }: FixtureOptions, kind: FixtureKind = 'ceph') {
+  const hasThreeOsds = kind === 'replicated' || kind === 'erasure-coded';
+  const isUncached = kind !== 'ceph' && !hasThreeOsds;
+  const dataPool = kind === 'erasure-coded' ? ERASURE_CODED_POOL : undefined;
   await buildBinding();
   if (against !== null) await buildBinding(against);
-  const latency = isUncached ? await buildOsdLatency(createDirectory(undoing.atEnd)) : null;
-  const confFile = await startBenchCeph(undoing, latency?.environment);
+  const latency = isUncached || kind === 'replicated' ? await buildOsdLatency(createDirectory(undoing.atEnd)) : null;
+  const confFile = await startBenchCeph(undoing, latency?.environment, hasThreeOsds ? 3 : 1);
   await speedUpSnapshots(confFile);
-  const images = new RbdImages(confFile, undoing);
+  if (hasThreeOsds) await useSsdSettings(confFile);
+  if (dataPool !== undefined) await createErasureCodedPool(confFile, dataPool, { overwrites: true });
+  const images = new RbdImages(confFile, undoing, dataPool);
   const peers = {
     librbd: images.access('none'),
     'librbd-writearound': images.access('writearound'),
     'librbd-writeback': images.access('writeback'),
-    qsd: new ExportedRbdImages(confFile, undoing, 'none'),
-    'qsd-writeback': new ExportedRbdImages(confFile, undoing, 'writeback'),
+    qsd: new ExportedRbdImages(confFile, undoing, 'none', dataPool),
+    'qsd-writeback': new ExportedRbdImages(confFile, undoing, 'writeback', dataPool),
   };
-  const ceph = { confFile, ...(isUncached && { cacheBytes: MIB }) };
+  const ceph = { confFile, ...(isUncached && { cacheBytes: MIB }), ...(dataPool && { blocksPool: dataPool }) };
   return { ceph, latency, peers, count: () => countOsd(confFile) } satisfies Store;
 }

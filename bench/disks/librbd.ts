@@ -29,8 +29,10 @@ export class RbdImages implements Backend {
   readonly directory = null;
   private readonly confFile: string;
   private readonly undoing: Undoing;
+  private readonly dataPool: string | undefined;
 
-  constructor(confFile: string, undoing: Undoing) {
+  constructor(confFile: string, undoing: Undoing, dataPool?: string) {
+    this.dataPool = dataPool;
     this.confFile = confFile;
     this.undoing = undoing;
   }
@@ -74,7 +76,7 @@ export class RbdImages implements Backend {
 
   protected async add(...command: readonly string[]): Promise<Disk> {
     const name = `image-${count++}`;
-    await this.rbd(...command, name);
+    await this.rbd(...command, ...(this.dataPool === undefined ? [] : ['--data-pool', this.dataPool]), name);
     return {
       name,
       snapshot: async () => {
@@ -110,8 +112,8 @@ export class ExportedRbdImages extends RbdImages implements Access {
   private readonly cache: CachePolicy;
   private readonly exports = new Map<Disk, NbdExport>();
 
-  constructor(confFile: string, undoing: Undoing, cache: CachePolicy) {
-    super(confFile, undoing);
+  constructor(confFile: string, undoing: Undoing, cache: CachePolicy, dataPool?: string) {
+    super(confFile, undoing, dataPool);
     this.cache = cache;
   }
 

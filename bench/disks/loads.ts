@@ -8,6 +8,7 @@ const GIB = 2 ** 30;
  * turns share a disk in the other states.
  *
  * - `neighbor`: a second `written` disk.
+ * - `four`: the `written` disk and three more, with a guest on each.
  * - `aged`: written in full, and then aged by `AGING`.
  * - `wide`: one page in each 4 MiB is written.
  * - `used-clone`: a clone that has received scattered writes.
@@ -16,6 +17,7 @@ const GIB = 2 ** 30;
 export type DiskState =
   | 'written'
   | 'neighbor'
+  | 'four'
   | 'aged'
   | 'snapshotted'
   | 'wide'
@@ -37,10 +39,20 @@ export const PEERS = {
 export type PeerName = keyof typeof PEERS;
 
 /**
- * In `ceph-uncached` the block cache has 1 MiB, so that a small volume behaves like one that exceeds the cache. Only
- * its OSD can add latency. `disk-cache` adds a disk cache to that, and `faulty-cache` one whose disk can stall.
+ * In `ceph-uncached` the block cache has 1 MiB, so that a small volume behaves like one that exceeds the cache. Its
+ * OSD can add latency. `disk-cache` adds a disk cache to that, and `faulty-cache` one whose disk can stall.
+ *
+ * `replicated` has three OSDs, which can add latency, and three replicas. In `erasure-coded`, the block objects and the
+ * data of RBD images are in a 2+1 pool instead.
  */
-export type FixtureKind = 'file' | 'ceph' | 'ceph-uncached' | 'disk-cache' | 'faulty-cache';
+export type FixtureKind =
+  | 'file'
+  | 'ceph'
+  | 'ceph-uncached'
+  | 'disk-cache'
+  | 'faulty-cache'
+  | 'replicated'
+  | 'erasure-coded';
 
 export const DISK_CACHE_BYTES = 160 * MIB;
 
@@ -81,6 +93,14 @@ interface TimedLoad extends NamedLoad {
   readonly target: number | null;
   /** True if the ratios are those of p99 latencies, so that the target is an upper limit. */
   readonly comparesLatency?: true;
+  /** The lowest acceptable ratio to another checkout, if it is not the default. */
+  readonly checkoutTarget?: number;
+  /** True if a turn starts with an empty write log, and its rate and costs include the complete write-home. */
+  readonly includesDrain?: true;
+  /** Multiply the length of a turn, by the role of a side. Another checkout is a reference. */
+  readonly turnFactors?: { readonly ours?: number; readonly peer?: number; readonly reference?: number };
+  /** The length of the unmeasured turn, if it is not the default. */
+  readonly warmUpSeconds?: number;
 }
 
 export interface FioLoad extends TimedLoad {
@@ -197,6 +217,21 @@ const PGBENCH = {
   peers: ['qsd'],
   references: ['qsd-writeback'],
 } as const;
+/** These loads share their request path, so each needs little warm-up. */
+const LOG = { fixture: 'replicated', includesDrain: true, warmUpSeconds: 0.5, checkoutTarget: 0.95 } as const;
+const RANDOM_WRITES = io('randwrite', '4k', 16);
+/** A turn must fill the overlay of 32 MiB several times. The other sides have none, and reach their rate at once. */
+const LOG_GAIN = {
+  ...CEPH,
+  ...LOG,
+  fio: RANDOM_WRITES,
+  peers: ['librbd'],
+  turnFactors: { ours: 4, peer: 1.5 },
+  target: 2,
+} as const;
+/** These loads must only keep the rate of another checkout. */
+const LOG_PARITY = { ...CEPH, ...LOG, peers: ['librbd'], turnFactors: { peer: 0.5 }, target: null } as const;
+const LOG_WIDE = { ...LOG_PARITY, state: 'wide', sizeBytes: 32 * GIB } as const;
 
 /** On a shared disk, reads must come before the writes that fragment it, and snapshots last. */
 export const LOADS: readonly Load[] = [
@@ -485,6 +520,79 @@ export const LOADS: readonly Load[] = [
     title: 'pgbench just after a snapshot, +1 ms',
     takesSnapshot: true,
     target: 0.9,
+  },
+  { ...LOG_GAIN, name: 'log/random', title: '4 KiB random writes over 768 MiB, depth 16' },
+  {
+    ...LOG_GAIN,
+    name: 'log/four',
+    title: 'Four such guests',
+    state: 'four',
+    turnFactors: { ours: 7, peer: 1.5 },
+  },
+  {
+    ...LOG_GAIN,
+    name: 'log/flush',
+    title: 'Eight 4 KiB random writes and a flush',
+    // fio submits the flush with the writes, and waits for all nine.
+    fio: [...io('randwrite', '4k', 9), '--fsync=8', '--iodepth_batch_submit=9', '--iodepth_batch_complete_min=9'],
+  },
+  { ...LOG_PARITY, name: 'log/single', title: '4 KiB random overwrites, depth 1', fio: io('randwrite', '4k', 1) },
+  { ...LOG_PARITY, name: 'log/sequential', title: '4 KiB sequential overwrites, depth 16', fio: io('write', '4k', 16) },
+  { ...LOG_PARITY, name: 'log/large', title: '1 MiB sequential overwrites, depth 8', fio: io('write', '1m', 8) },
+  {
+    ...LOG_PARITY,
+    name: 'log/mixed',
+    title: '4 KiB random reads and writes, half each, depth 16',
+    fio: io('randrw', '4k', 16),
+  },
+  {
+    ...LOG_PARITY,
+    name: 'log/spare',
+    title: '4 KiB random writes, depth 16, on OSDs with spare capacity: +10 ms',
+    latencyMs: 10,
+    fio: RANDOM_WRITES,
+    // The drain takes the same round trips after a short turn as after a long one.
+    turnFactors: { ours: 5 },
+  },
+  {
+    ...LOG_WIDE,
+    name: 'log/wide-overwrite',
+    title: '4 KiB overwrites of one page in each 4 MiB of 32 GiB, depth 16',
+    fio: [...RANDOM_WRITES, '--blockalign=4m', '--norandommap'],
+  },
+  { ...LOG_WIDE, name: 'log/wide', title: '4 KiB random writes over a sparse 32 GiB, depth 16', fio: RANDOM_WRITES },
+  {
+    ...PGBENCH,
+    ...LOG,
+    name: 'log/pgbench',
+    title: 'pgbench, transactions per second, +1 ms',
+    transactionsPerSecond: 300,
+    references: [],
+    target: null,
+  },
+  {
+    ...LOG_GAIN,
+    name: 'log/single-snapshot',
+    title: '4 KiB random writes after a snapshot, depth 1',
+    takesSnapshot: true,
+    fio: io('randwrite', '4k', 1),
+    // The cost of a write falls with the time since the snapshot, so all sides must have the same time.
+    turnFactors: {},
+    target: 1.3,
+  },
+  {
+    ...LOG_GAIN,
+    name: 'log/snapshot',
+    title: '4 KiB random writes after a snapshot, depth 16',
+    takesSnapshot: true,
+    turnFactors: { ours: 3.5, peer: 3.5, reference: 3.5 },
+  },
+  {
+    ...LOG_GAIN,
+    name: 'log/erasure-coded',
+    title: '4 KiB random writes with erasure coding 2+1, depth 16',
+    fixture: 'erasure-coded',
+    target: 2.5,
   },
 ];
 

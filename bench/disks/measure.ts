@@ -28,6 +28,8 @@ export interface SideResult {
 interface Side extends SideResult {
   readonly runner: TurnRunner;
   readonly isArchipelago: boolean;
+  /** Multiplies the length of a measured turn. */
+  readonly turnFactor: number;
 }
 
 export interface Comparison {
@@ -39,16 +41,17 @@ export interface Comparison {
 export async function compare(fixture: Fixture, load: Load, schedule: Schedule): Promise<Comparison> {
   const { seconds, turns, profileDirectory } = schedule;
   const sides = listSides(fixture, load);
-  for (const side of sides) await warmUp(load, side, Math.min(seconds, WARM_UP_SECONDS));
+  for (const side of sides) await warmUp(load, side, Math.min(seconds, load.warmUpSeconds ?? WARM_UP_SECONDS));
   for (let turn = 0; turn < turns; turn++) {
     // The order rotates, because the store may still be busy with one side's writes during the next side's run.
     const first = turn % sides.length;
     for (const side of [...sides.slice(first), ...sides.slice(0, first)])
-      side.turns.push(await side.runner.run(seconds));
+      side.turns.push(await side.runner.run(seconds * side.turnFactor));
   }
   if (profileDirectory !== null) {
     const file = join(profileDirectory, `${load.name.replace('/', '-')}.perf`);
-    await sides[0]?.runner.run(seconds, (pids, body) => profile(pids, file, body));
+    const ours = sides[0] as Side;
+    await ours.runner.run(seconds * ours.turnFactor, (pids, body) => profile(pids, file, body));
   }
   return { load, sides };
 }
@@ -71,7 +74,9 @@ function listSides(fixture: Fixture, load: Load): Side[] {
   const add = (name: string, role: Side['role'], target: number | null, access: Access | undefined, variant = load) => {
     if (access === undefined) return;
     const isArchipelago = [ours, otherCheckout, uncached].some((cluster) => cluster?.owner.backend === access.backend);
-    sides.push({ name, role, target, isArchipelago, turns: [], runner: new TurnRunner(fixture, variant, access) });
+    const turnFactor = load.turnFactors?.[role] ?? 1;
+    const runner = new TurnRunner(fixture, variant, access);
+    sides.push({ name, role, target, isArchipelago, turnFactor, turns: [], runner });
   };
   add('Archipelago', 'ours', null, ours[place]);
   if (load.isForwarded) add('owner', 'peer', load.target, ours.owner);
@@ -81,6 +86,7 @@ function listSides(fixture: Fixture, load: Load): Side[] {
     add('fresh volume', 'reference', load.freshTarget, ours[place], { ...load, state: 'written' });
   if ('fio' in load && load.uncachedTarget !== undefined)
     add('no disk cache', 'reference', load.uncachedTarget, uncached?.owner);
-  add('other checkout', 'reference', load.comparesLatency ? 1 + TOLERANCE : 1 - TOLERANCE, otherCheckout?.[place]);
+  const checkoutTarget = load.checkoutTarget ?? (load.comparesLatency ? 1 + TOLERANCE : 1 - TOLERANCE);
+  add('other checkout', 'reference', checkoutTarget, otherCheckout?.[place]);
   return sides;
 }

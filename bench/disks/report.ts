@@ -25,6 +25,11 @@ const CACHE: readonly Column[] = [
   { title: 'Memory, MiB', read: ({ memoryMib = Number.NaN }) => memoryMib },
 ];
 
+const DRAIN: readonly Column[] = [
+  { title: 'Drain, ms', read: ({ drainMs = Number.NaN }) => drainMs },
+  { title: 'MiB per disk and turn', read: ({ writtenBytesPerDisk = Number.NaN }) => writtenBytesPerDisk / MIB },
+];
+
 /** Archipelago and one other side. */
 interface Row {
   readonly load: Load;
@@ -79,7 +84,8 @@ export function toResults(comparison: Comparison): BenchResult[] {
 /** The ratios are those of the first column. */
 function listColumns(load: Load): readonly [Column, ...Column[]] {
   if ('diskCache' in load) return [IOPS, P99, COSTS[0]!, ...CACHE];
-  return load.comparesLatency ? [P99, IOPS, STREAM] : ['fio' in load ? IOPS : TRANSACTIONS, P99, ...COSTS];
+  if (load.comparesLatency) return [P99, IOPS, STREAM];
+  return ['fio' in load ? IOPS : TRANSACTIONS, P99, ...COSTS, ...(load.includesDrain ? DRAIN : [])];
 }
 
 function readMedian({ turns }: SideResult, { read }: Column): number {

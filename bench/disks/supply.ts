@@ -38,6 +38,14 @@ export class DiskSupply {
       case 'written':
       case 'neighbor':
         return once(state, () => this.createFilled(access, sizeBytes));
+      case 'four': {
+        const createFour = async (): Promise<TurnDisks> => {
+          const disks: [Disk, ...Disk[]] = [...(await this.provide(access, 'written', sizeBytes)).disks];
+          while (disks.length < 4) disks.push(...(await this.createFilled(access, sizeBytes)).disks);
+          return { disks, files: [] };
+        };
+        return once(state, createFour);
+      }
       case 'snapshotted':
         return origin();
       case 'aged':

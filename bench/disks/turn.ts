@@ -7,7 +7,7 @@ import { withNbd } from '../support/nbd.ts';
 import type { Access, Disk } from './backend.ts';
 import type { Fixture } from './fixture.ts';
 import { type CacheState, type DatabaseLoad, type FioLoad, type Load, MIB } from './loads.ts';
-import { setPageCache } from './supply.ts';
+import { setPageCache, type TurnDisks } from './supply.ts';
 
 const ONE_READ = ['--rw=read', '--bs=4k', '--number_ios=1'];
 /** A turn that overruns by this much fails, so that the remaining loads still run. */
@@ -30,9 +30,12 @@ export interface Figures extends Costs {
   /** Only for the loads of the disk cache. */
   readonly hitRatio?: number;
   readonly memoryMib?: number;
+  /** Only for the loads of the write log. `rate` includes this time. */
+  readonly drainMs?: number;
+  readonly writtenBytesPerDisk?: number;
 }
 
-interface Sample extends Pick<Figures, 'rate' | 'p99Ms'> {
+interface Sample extends Pick<Figures, 'rate' | 'p99Ms' | 'drainMs' | 'writtenBytesPerDisk'> {
   readonly requests: number;
 }
 
@@ -62,11 +65,13 @@ export class TurnRunner {
   private async runDatabaseTurn(load: DatabaseLoad, seconds: number, wrap: Wrapper): Promise<Figures> {
     const { disk, server } = await this.fixture.databases.provide(this.access);
     if (load.takesSnapshot) await disk.snapshot();
+    await this.drain([disk]);
     const signal = this.startDeadline(seconds);
     const figures = await wrap(this.access.pids(disk), () =>
-      this.measure(disk, () => server.runTransactions(seconds * load.transactionsPerSecond, signal)),
+      this.measure([disk], () => server.runTransactions(seconds * load.transactionsPerSecond, signal)),
     );
     await server.checkpoint(signal);
+    await this.drain([disk]);
     return figures;
   }
 
@@ -76,17 +81,22 @@ export class TurnRunner {
     const [disk] = disks;
     const runJobs = async (fio: readonly string[]) => {
       const targets = disks.map((each) => access.target(each));
-      return toSample(await runFio(this.startDeadline(seconds), targets, fio), fio.includes('--fsync=1'));
+      const result = await runFio(this.startDeadline(seconds), targets, fio);
+      return {
+        ...toSample(result, fio.includes('--fsync=1')),
+        writtenBytesPerDisk: result.write.io_bytes / disks.length,
+      };
     };
     if (access.isInClient) this.openingCosts ??= await this.count(disk, () => runJobs(ONE_READ));
     if (load.takesSnapshot) await disk.snapshot();
+    await this.drain(disks);
     if (load.pageCache !== undefined) await setPageCache(files, load.pageCache);
     const runtime = `--runtime=${Math.round(seconds * 1000)}ms`;
     const limit = { timed: ['--time_based', runtime], once: [runtime], whole: [] }[load.length];
     const guest = () => runJobs([`--size=${load.sizeBytes}`, ...limit, ...load.fio]);
     const measured = () =>
       wrap(access.pids(disk), () =>
-        load.stream ? this.measureWithStream(load.sizeBytes, load.stream, guest) : this.measure(disk, guest),
+        load.stream ? this.measureWithStream(load.sizeBytes, load.stream, guest) : this.measure(disks, guest),
       );
     const figures = await (load.diskCache === undefined
       ? (access.around?.(disk, measured) ?? measured())
@@ -133,12 +143,26 @@ export class TurnRunner {
     };
   }
 
-  private async measure(disk: Disk, guest: () => Promise<Sample>): Promise<Figures> {
-    const { latencyMs } = this.load;
-    const total = await this.count(disk, latencyMs ? () => this.fixture.withLatency(latencyMs, guest) : guest);
+  private async measure(disks: TurnDisks['disks'], guest: () => Promise<Sample>): Promise<Figures> {
+    const { latencyMs, includesDrain } = this.load;
+    const work = includesDrain ? async () => this.addDrain(disks, await guest()) : guest;
+    const total = await this.count(disks[0], latencyMs ? () => this.fixture.withLatency(latencyMs, work) : work);
     const opening = this.openingCosts ?? NO_COSTS;
     const costs = mapCosts((key) => Math.max(0, total[key] - opening[key]) / total.requests);
     return { ...total, ...costs, streamBytesPerSecond: Number.NaN };
+  }
+
+  /** Drains the disks, and spreads the guest's requests over its own time and that of the drain. */
+  private async addDrain(disks: readonly Disk[], sample: Sample): Promise<Sample> {
+    if (this.access.backend.drain === undefined) return sample;
+    const startedMs = performance.now();
+    await this.drain(disks);
+    const drainMs = performance.now() - startedMs;
+    return { ...sample, drainMs, rate: sample.requests / (sample.requests / sample.rate + drainMs / 1000) };
+  }
+
+  private async drain(disks: readonly Disk[]): Promise<void> {
+    if (this.load.includesDrain) await Promise.all(disks.map((disk) => this.access.backend.drain?.(disk)));
   }
 
   /** Returns the total costs. */
