@@ -279,8 +279,8 @@ const VOLUME_METHODS = {
   /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
   release: method<ById & Pick<Binding, 'epoch'>>({ ...OPERATION, idempotent: true }),
   check: method<ById & TaskName, CheckResult>(SCAN),
-  /** Returns the root of the volume's current map. */
-  root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
+  /** Returns the root of the volume's current map. Unless it `mayLackWrites`, logged data must go home first. */
+  root: method<ById & { mayLackWrites?: boolean }, PageRef | null>({ ...OPERATION, idempotent: true }),
   /** Returns the volume's content roots, oldest first, and then its root. */
   roots: method<ById, (PageRef | null)[]>({ ...OPERATION, idempotent: true, level: FEATURES.contentRoots }),
   diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true, replyBytes: 1 << 20 }),

@@ -289,7 +289,7 @@ export function serviceMethods(
     checkpointForGc: (request) => checkpointForGc(data(), request),
     groupStep: (request) => data().volumes.groups.serve(request),
     mergeBlocks: ({ id, blocks }) => data().volumes.mergeBlocks(id, blocks),
-    root: ({ id }) => data().volumes.root(id),
+    root: ({ id, mayLackWrites }) => data().volumes.root(id, mayLackWrites),
     roots: ({ id }) => data().volumes.roots(id),
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => [...data().volumes.stats(ids), ...data().clients.awaitedClients(ids)],

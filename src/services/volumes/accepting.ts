@@ -11,9 +11,10 @@ export async function acceptVolume(
 ): Promise<VolumeRecord> {
   const { registry } = cluster;
   const { id, kind } = record;
-  // Makes the owner open the log, which may take as long as a check.
+  // Makes the owner open the log, which may take as long as a check. Logged data that cannot go home must not fail
+  // it: the remedy is to overwrite the block, and a doubtful volume admits no client.
   const open = (current: VolumeRecord) =>
-    cluster.atNode(cluster.ownerOf(current), 'root', { id }, NODE_METHODS.check.timeoutMs);
+    cluster.atNode(cluster.ownerOf(current), 'root', { id, mayLackWrites: true }, NODE_METHODS.check.timeoutMs);
   const latest = async () => {
     await cluster.barrier();
     return registry.byId(id) ?? record;

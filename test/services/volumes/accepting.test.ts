@@ -10,7 +10,7 @@ import { newAccountCluster } from '../accounts/account-cluster.ts';
 
 const NEW_LOG = { segment: 0, length: 8 };
 
-function doubtful(reason: string) {
+function doubtful(reason: string, hasStuckWrites = false) {
   const story = new RegistryHarness();
   story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
   story.startNode('a');
@@ -18,12 +18,13 @@ function doubtful(reason: string) {
   const { epoch } = story.acquire(id, 'a').record;
   story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
   /** Like a real owner: each attempt uses an epoch, and a log without a record gets one. */
-  const open = async () => {
+  const open = async ({ mayLackWrites }: { mayLackWrites?: boolean }) => {
     story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
     const { record } = story.acquire(id, 'a');
     if (reason === LOG_IS_MISSING && (doubtOf(record) !== null || record.logEnd))
       throw new ArchipelagoError('corrupt', 'the log is missing');
     if (!record.logEnd) story.do({ type: 'noteLog', id, epoch: record.epoch, end: NEW_LOG });
+    if (hasStuckWrites && !mayLackWrites) throw new ArchipelagoError('io-error', 'logged data cannot go home');
     return null;
   };
   const access = fakeClusterAccess({
@@ -44,6 +45,10 @@ it.each([false, true])(
     expect(await accept(acceptsLoss)).toMatchObject({ labels: {}, logEnd: { segment: 1 } });
   },
 );
+
+it('accepts a volume whose logged data cannot go home, so that a client can overwrite the block', async () => {
+  expect(doubtOf(await doubtful('block 2: its object is missing', true).accept(false))).toBeNull();
+});
 
 it('discards a missing log only if the loss is accepted', async () => {
   const { accept, record } = doubtful(LOG_IS_MISSING);
