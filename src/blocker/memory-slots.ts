@@ -25,6 +25,14 @@ interface SlotsHost {
   promise<Result>(operation: () => Result): Promise<Result>;
 }
 
+/** Implements `BlockStore.readSlots`. */
+export function readSlots(log: LogWithSlots | undefined): (Uint8Array | null)[] {
+  return Array.from({ length: log?.slotCount ?? 0 }, (_, slot) => {
+    const stored = log?.slots.get(slot);
+    return stored === undefined ? null : Buffer.concat(stored.chunks);
+  });
+}
+
 export class MemorySlots implements SlotStore {
   private readonly host: SlotsHost;
   private readonly log: LogWithSlots;

@@ -8,7 +8,7 @@ import { batches } from './batches.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './errors.ts';
 import { backupPartsInMemory } from './memory-backup-parts.ts';
 import { SparseBytes } from './memory-object.ts';
-import { type LogWithSlots, MemorySlots } from './memory-slots.ts';
+import { type LogWithSlots, MemorySlots, readSlots } from './memory-slots.ts';
 import { createThenWrite, readEachRange } from './ranges.ts';
 import type {
   BlockObject,
@@ -192,6 +192,10 @@ class MemoryStore implements NodeStore {
       if (log === undefined) return null;
       return { epoch: log.epoch as Epoch, header: log.header?.slice() ?? null, segments: segmentsOf(log) };
     });
+  }
+
+  readSlots(volume: VolumeId): Promise<(Uint8Array | null)[]> {
+    return this.promise(() => readSlots(this.logs.get(volume)));
   }
 
   async *list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]> {

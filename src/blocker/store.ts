@@ -511,6 +511,11 @@ export interface BlockStore {
    */
   readLog(volume: VolumeId): Promise<VolumeLog | null>;
   /**
+   * Reads the counted slots of a write log without becoming its owner, and so not atomically. A missing slot is null.
+   * Fails with `corrupt` if their count is lost. Absent if the store has no slots.
+   */
+  readSlots?(volume: VolumeId): Promise<(Uint8Array | null)[]>;
+  /**
    * Lists the names in the generations that `wanted` selects, unordered and in bounded batches. Every name that exists
    * throughout the listing is included; one that is created or removed meanwhile may or may not be.
    */

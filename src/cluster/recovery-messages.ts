@@ -17,8 +17,10 @@ export interface MapReport {
   readonly hasCheckpoint: boolean;
   /** The block count up to the last block that the readable pages and the journal refer to. */
   readonly blocks: number;
+  /** The end of the highest write that may be only in the write log, or 0. */
+  readonly loggedEndBytes: number;
   readonly isRootMissing: boolean;
-  /** The first page, block or log that is missing or corrupt. */
+  /** The first page, block, log or write log that is missing or corrupt. */
   readonly problem: string | null;
 }
 

@@ -9,8 +9,17 @@ import {
 } from '../base/index.ts';
 import type { BlockStore, ObjectName } from '../blocker/index.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from '../cluster/recovery-messages.ts';
-import { isEmptyLog, objectsOf, PageWalk, type StoredJournal, StoredTable, storedJournal } from '../mapper/index.ts';
+import {
+  decodeHeader,
+  isEmptyLog,
+  objectsOf,
+  PageWalk,
+  type StoredJournal,
+  StoredTable,
+  storedJournal,
+} from '../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../objects/index-process.ts';
+import { readStoredWrites } from '../volume/write-log/stored-writes.ts';
 
 /** The number of concurrent lookups of block objects or logs. */
 const PARALLEL = 16;
@@ -85,6 +94,7 @@ class Inspection {
     content: 'volume',
     hasCheckpoint: false,
     blocks: 0,
+    loggedEndBytes: 0,
     isRootMissing: false,
     problem: null,
   };
@@ -100,7 +110,12 @@ class Inspection {
 
   /** Returns the root of the map. */
   async readLog(id: VolumeId, initialRoot: PageRef | null): Promise<PageRef | null> {
-    const log = await this.store.readLog(id);
+    let log = await this.store.readLog(id);
+    if (log?.header && decodeHeader(log.header, id).header.hasSlots) {
+      await this.readWriteLog(id);
+      // An owner may have written data home, and emptied its slot, since the first read.
+      log = await this.store.readLog(id);
+    }
     if (log === null) return initialRoot;
     const journal = storedJournal(log, id);
     this.journal = journal;
@@ -110,6 +125,17 @@ class Inspection {
     for (const [block, entry] of journal.blocks)
       for (const { generation, index } of objectsOf(entry)) this.visit(generation, index, block);
     return journal.checkpoint === null ? initialRoot : journal.checkpoint.root;
+  }
+
+  /** Damage does not end the inspection: an accepted loss serves the map and the readable frames. */
+  private async readWriteLog(id: VolumeId): Promise<void> {
+    try {
+      const { endBytes, damage } = await readStoredWrites(this.store, id);
+      this.report.loggedEndBytes = endBytes;
+      if (damage !== null) this.recordDamage(damage);
+    } catch (error) {
+      this.recordDamage(error);
+    }
   }
 
   async walk(root: PageRef | null): Promise<void> {

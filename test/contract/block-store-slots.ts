@@ -53,6 +53,20 @@ export function blockStoreSlotContract(name: string, open: () => Promise<StoreUn
       expect(await second.sealAndRead(3)).toBeNull();
     });
 
+    it('can be read without a takeover, which fences no owner', async () => {
+      const read = () => at.other.readSlots!(volumeId(1));
+      expect(await read()).toEqual([]);
+      const slots = await slotsOf(at.store, 1);
+      expect(await read()).toEqual([]);
+      await addSlot(slots, 0, pattern(1, 100 * PAGE));
+      await addSlot(slots, 1, EMPTY);
+      await slots.setCount(3);
+      const contents = await read();
+      expect(contents.map((content) => content?.byteLength)).toEqual([100 * PAGE, 0, undefined]);
+      expectBytes(contents[0]!, pattern(1, 100 * PAGE));
+      await slots.write(1, 0, pattern(2, PAGE), false);
+    });
+
     it('refuse an older epoch once they are sealed, also after a replacement', async () => {
       const old = await slotsOf(at.store, 1);
       await addSlot(old, 0, pattern(1, PAGE));

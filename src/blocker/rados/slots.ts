@@ -11,7 +11,7 @@ import type { SlotStore } from '../store.ts';
 import { EVEN_WHEN_FULL, GUARD, HEADER, SET_SLOTS, STAMP, WRITE, WRITE_FULL, WRITES } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { MISSING } from './errors.ts';
-import { readObject, readSlotCount, sealOrCreate } from './volume-log.ts';
+import { readList, readObject, readSlotCount, SLOTS_MARK, sealOrCreate } from './volume-log.ts';
 
 /** The `VolumeStore` that the slots belong to. */
 export interface SlotsHost {
@@ -22,6 +22,20 @@ export interface SlotsHost {
   /** Fails once the store is closed, and otherwise delays its closing. */
   during<Result>(work: () => Promise<Result>): Promise<Result>;
   errorOf(result: number, what: string): ArchipelagoError;
+}
+
+/** Implements `BlockStore.readSlots`. */
+export async function readSlots(client: RadosClient, volume: VolumeId): Promise<(Uint8Array | null)[]> {
+  if (!(await readList(client, volume)).includes(SLOTS_MARK)) return [];
+  const count = await readSlotCount(client, volume);
+  if (count === null) throw lostCount(volume);
+  return Promise.all(Array.from({ length: count }, (_, slot) => readObject(client, WRITES, volume, slot)));
+}
+
+function lostCount(volume: VolumeId): ArchipelagoError {
+  return new ArchipelagoError('corrupt', `the header of ${volumeText(volume)} has lost its count of slots`, {
+    hint: 'another program has modified objects in this pool; restore the volume from a backup',
+  });
 }
 
 export class RadosSlots implements SlotStore {
@@ -39,9 +53,7 @@ export class RadosSlots implements SlotStore {
       this.check(await this.send(HEADER, 0, GUARD | STAMP | EVEN_WHEN_FULL), 'sealing the header');
       const count = await readSlotCount(this.client, host.volume);
       if (count !== null || !host.hasSlotsMark) return count ?? 0;
-      throw new ArchipelagoError('corrupt', `the header of ${volumeText(host.volume)} has lost its count of slots`, {
-        hint: 'another program has modified objects in this pool; restore the volume from a backup',
-      });
+      throw lostCount(host.volume);
     });
   }
 

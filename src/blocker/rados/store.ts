@@ -35,6 +35,7 @@ import { immutableObject, restoreBlock, writeBlock } from './objects.ts';
 import { findDownOsds } from './osds.ts';
 import { logSpace, type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
+import { readSlots } from './slots.ts';
 import { radosSpaceMeter } from './space-meter.ts';
 import { readStatusRecord, removeStatusRecord, writeStatusRecord } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
@@ -198,6 +199,10 @@ class RadosStore implements NodeStore {
   async readLog(volume: VolumeId): Promise<VolumeLog | null> {
     const log = await readLog(this.client, volume);
     return log?.epoch == null ? null : { epoch: log.epoch, header: log.header, segments: log.segments };
+  }
+
+  readSlots(volume: VolumeId): Promise<(Uint8Array | null)[]> {
+    return readSlots(this.client, volume);
   }
 
   list(

@@ -211,7 +211,9 @@ export class AdoptionPlanner {
   private async planUnknown(id: VolumeId): Promise<void> {
     const { request, clock } = this.options;
     const found = { ...UNUSED, id, name: foundName(id), createdAt: new Date(clock.wallMs()).toISOString() };
-    const { content, blocks, hasCheckpoint, problem } = await request('blocksOf', { id, root: null });
+    const report = await request('blocksOf', { id, root: null });
+    const { content, hasCheckpoint, problem } = report;
+    const blocks = Math.max(report.blocks, Math.ceil(report.loggedEndBytes / DEFAULT_BLOCK_BYTES));
     if (content === 'table') {
       const table = {
         ...found,
@@ -295,8 +297,10 @@ const foundName = (id: VolumeId) => `found-${id}`;
 
 const isHiddenSnapshot = ({ name }: VolumeRecord) => hiddenSnapshotEpoch(name) !== null;
 
-function doubtFrom({ problem, blocks }: MapReport, { sizeBytes, blockSizeBytes }: VolumeRecord): string | null {
-  const hasGrown = blocks > Math.ceil(sizeBytes / blockSizeBytes);
+function doubtFrom(report: MapReport, { sizeBytes, blockSizeBytes }: VolumeRecord): string | null {
+  const { problem, loggedEndBytes } = report;
+  const blocks = Math.max(report.blocks, Math.ceil(loggedEndBytes / blockSizeBytes));
+  const hasGrown = blocks > Math.ceil(sizeBytes / blockSizeBytes) || loggedEndBytes > sizeBytes;
   return problem ?? (hasGrown ? `it may have grown: it has data up to byte ${blocks * blockSizeBytes}` : null);
 }
 

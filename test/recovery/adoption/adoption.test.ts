@@ -38,6 +38,7 @@ import {
 import { versionOf } from '../../../src/registry/levels.ts';
 import { NOON, RegistryHarness } from '../../registry/harness.ts';
 import { tokenNamed } from '../../registry/tokens.ts';
+import { logWrites } from '../logged-writes.ts';
 
 const CLUSTER = 'c'.repeat(32);
 const SET = setOf(0, 'a');
@@ -281,6 +282,29 @@ it('keeps and marks volumes that lack a block or their log, or have grown since 
     ],
   });
   expect(Object.keys(lost.marks())).toEqual(['grown', 'holed', 'logless']);
+});
+
+it('finds a volume whose data is only in its write log, with a size that covers it', async () => {
+  const lost = new Lost();
+  await lost.copy();
+  const id = lost.harness.create('unseen');
+  await logWrites(lost.store, await lost.harness.open(id), [0, 8 * MIB]);
+  lost.recover();
+  expect(await lost.adoptAsPlanned()).toMatchObject({ adopted: [{ name: `found-${id}`, size: 12 * MIB }] });
+});
+
+it('marks a volume whose write log has data beyond the size in the backup', async () => {
+  const lost = new Lost();
+  const { harness, store } = lost;
+  const [grown, full] = [harness.create('grown'), harness.create('full')];
+  await lost.copy();
+  await lost.damageOtherCopy();
+  harness.registry.resize(grown, 2048 * MIB);
+  await logWrites(store, await harness.open(grown), [1024 * MIB]);
+  await logWrites(store, await harness.open(full), [1024 * MIB - 4096]);
+  lost.recover();
+  await lost.adoptAsPlanned();
+  expect(lost.marks()).toEqual({ grown: `it may have grown: it has data up to byte ${1024 * MIB + 65_536}` });
 });
 
 it('removes a volume only if it had been removed, is incomplete and was not opened since the recovery', async () => {
