@@ -129,7 +129,7 @@ async function moved(cluster: Cluster, to: string): Promise<void> {
   }
 }
 
-async function leading(cluster: Cluster, wanted: string): Promise<void> {
+export async function leading(cluster: Cluster, wanted: string): Promise<void> {
   const admin = cluster.admin('n2');
   await eventually(
     `${wanted} leads`,
