@@ -60,11 +60,14 @@ export class Slots {
     return this.slots.reduce((sum, { bytes, last }) => (last < this.storedStart ? sum : sum + bytes), 0) > PAGE_BYTES;
   }
 
-  /** Seals the log, and resolves to all its frames, in any order. */
-  async takeOver(codec: FrameCodec): Promise<Frame[]> {
+  /** Seals the log, and resolves to all its frames, in any order. `verifiesCount` also looks beyond the count. */
+  async takeOver(codec: FrameCodec, verifiesCount = false): Promise<Frame[]> {
     this.counted = await this.store.sealHeader();
     const reads = Array.from({ length: this.counted }, (_, index) => this.store.sealAndRead(index));
     const contents = await Promise.all(reads);
+    // Without a recorded end, only this reveals a count that is too low.
+    if (verifiesCount && this.counted > 0 && (await this.store.sealAndRead(this.counted))?.byteLength)
+      throw damagedLog(codec.logId, `slot ${this.counted} has frames, but is not counted`);
     // Reads are not fenced. If a later owner has reused slots between them, they show a log that never existed.
     if (this.counted > 0) await this.store.sealHeader();
     return contents.flatMap((content, index) => {

@@ -142,7 +142,7 @@ export class WriteLog {
   async takeOver(recordedEnd: number, acceptsLoss = false) {
     let damage: ArchipelagoError | null = null;
     const { start, frames, end } = await this.slots
-      .takeOver(this.codec)
+      .takeOver(this.codec, acceptsLoss)
       .then((stored) => selectReplay(this.options.logId, stored, recordedEnd))
       .catch(async (error: unknown) => {
         if (!(acceptsLoss && error instanceof ArchipelagoError && error.code === 'corrupt')) throw error;

@@ -262,3 +262,14 @@ it('refuses a damaged log until its loss is accepted, and then serves the rest',
   await disk.takeOver(null);
   await disk.expectDurableContent();
 });
+
+it('finds the slots beyond a count that is too low, once the loss is accepted', async () => {
+  const disk = await Disk.start();
+  await disk.writeLogged(0, SECTOR);
+  const slots = disk.served.map.store.slots!;
+  await slots.create(1);
+  await slots.write(1, 0, (await slots.sealAndRead(0))!, false);
+  await slots.write(0, 0, new Uint8Array(), false);
+  await disk.takeOver(null);
+  await disk.expectDurableContent();
+});
