@@ -246,6 +246,14 @@ export const clusterOperations = {
           .array(z.string())
           .optional()
           .describe('only if an encrypted cluster has schedules with plain targets, which need `allowPlain`'),
+        writeLog: z
+          .object({
+            pool: z.string().describe('the pool that receives each logged byte'),
+            maxBytesPerNode: z.number().describe("the space there before replication, with this node's setting"),
+            disabledBy: z.string().describe('the setting in node.toml'),
+          })
+          .optional()
+          .describe('only if the upgrade starts the write log, which needs the `rados` store'),
         excludedMembers: excludedMembers(z),
       }),
   },

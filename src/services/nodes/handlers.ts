@@ -16,7 +16,7 @@ import type { ClusterStatusOptions } from './cluster-status.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { drainHandlers } from './drain-handlers.ts';
 import { hostHandlers } from './hosts.ts';
-import { finishUpgrade, planUpgrade, surveyMembers } from './upgrade.ts';
+import { finishUpgrade, planUpgrade, planWriteLog, surveyMembers } from './upgrade.ts';
 
 export interface ClusterOptions extends ClusterStatusOptions {
   readonly invitations: Invitations;
@@ -53,7 +53,7 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
     transferLeader: ({ body }) => members.transferLeader(body.to),
     async upgradePlan() {
       const [plan, survey] = await Promise.all([planUpgrade(cluster, isEncrypted()), surveyMembers(cluster, files)]);
-      return { ...plan, ...survey };
+      return { ...plan, ...survey, ...planWriteLog(registry.level, config) };
     },
     async finishUpgrade({ body }) {
       const survey = await surveyMembers(cluster, files);

@@ -7,6 +7,7 @@ import type { Input } from '../../api/handlers.ts';
 import { ArchipelagoError, FEATURES, shortList, supports, type VolumeId, withTimeout } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
+import type { NodeConfig } from '../../daemon/config.ts';
 import type { IndexCaller } from '../../objects/control-process.ts';
 import { LATEST_LEVEL, type Schedule, supportsLevel, type VolumeRecord } from '../../registry/index.ts';
 import { findExcludedMembers } from '../accounts/excluded-members.ts';
@@ -16,6 +17,8 @@ import { lacksConsent } from '../schedules/plain-targets.ts';
 const MAX_IDS_AT_RAISE = 3000;
 const SURVEY_TIMEOUT_MS = 5000;
 const INDEX_TIMEOUT_MS = 15_000;
+/** The slots of a node's write logs take up to this many times `volume.writeLogBytes`. */
+const LOG_SPACE_FACTOR = 4;
 
 /** An index that does not respond must not prevent the upgrade, which only reduces these members' access. */
 export async function surveyMembers({ registry, clock }: ClusterAccess, files: IndexCaller) {
@@ -36,6 +39,15 @@ export async function planUpgrade(cluster: ClusterAccess, isEncrypted: boolean):
   const { records, uncountedNodes } = await findSharedVolumes(cluster);
   const plainSchedules = findPlainSchedules(cluster, isEncrypted).map(({ name }) => name);
   return { manyWriters: listOf(records), uncountedNodes, ...(plainSchedules.length > 0 && { plainSchedules }) };
+}
+
+export function planWriteLog(
+  level: number,
+  { store, volume }: Pick<NodeConfig, 'store' | 'volume'>,
+): Pick<Output<'upgradePlan'>, 'writeLog'> {
+  if (store.kind !== 'rados' || supports(level, 'writeLog')) return {};
+  const maxBytesPerNode = LOG_SPACE_FACTOR * volume.writeLogBytes;
+  return { writeLog: { pool: store.mapsPool, maxBytesPerNode, disabledBy: 'volume.writeLogBytes = 0' } };
 }
 
 export async function finishUpgrade(

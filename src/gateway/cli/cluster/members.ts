@@ -6,6 +6,7 @@ import { type CliHandlers, type PlacementOptions, placementOf } from '../../../a
 import { describeExcludedMembers } from '../../../api/text/excluded-members.ts';
 import { describeExempted, describeUpgradePlan } from '../../../api/text/many-writers.ts';
 import { unprotectedPortWarnings } from '../../../api/text/unprotected-ports.ts';
+import { describeWriteLog } from '../../../api/text/write-log.ts';
 import {
   ArchipelagoError,
   HOST_DIRECTORY,
@@ -15,6 +16,7 @@ import {
   supports,
 } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
+import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
@@ -132,8 +134,8 @@ function planText(plan: Output<'upgradePlan'>): string {
       `The store is encrypted, but these schedules have plain targets: ${plan.plainSchedules.join(', ')}.`,
       'Give each an encrypted one with `schedule update`, or add --allow-plain to --finish.',
     );
-  const members = describeExcludedMembers(plan.excludedMembers);
-  if (members.length > 0) lines.push('', ...members);
+  for (const paragraph of [describeExcludedMembers(plan.excludedMembers), describeWriteLog(plan, formatSize)])
+    if (paragraph.length > 0) lines.push('', ...paragraph);
   return `\n\n${lines.map((line) => visible(line)).join('\n')}`;
 }
 

@@ -2,8 +2,9 @@
 import type { NodeView } from '../../../../../api/admin.ts';
 import { describeExcludedMembers } from '../../../../../api/text/excluded-members.ts';
 import { describeExempted, describeUpgradePlan } from '../../../../../api/text/many-writers.ts';
+import { describeWriteLog } from '../../../../../api/text/write-log.ts';
 import { removalWarning } from '../../../../../api/voters.ts';
-import { plainText, plural, sentence } from '../../../../web/format.ts';
+import { formatBytes, plainText, plural, sentence } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { cluster } from '../../stream.ts';
 import {
@@ -107,6 +108,7 @@ export async function confirmFinishUpgrade(): Promise<void> {
         {describeExcludedMembers(plan.excludedMembers).map((line) => (
           <p key={line}>{line}</p>
         ))}
+        {plan.writeLog && <p>{plainText(describeWriteLog(plan, formatBytes).join(' '))}</p>}
         {ports.length > 0 && <p>These admin ports have no TLS, and then serve only readers: {ports.join(', ')}.</p>}
       </>
     ),
