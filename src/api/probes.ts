@@ -135,5 +135,9 @@ export const nodeProbes = (z: Zod) =>
       .array(z.object({ name: z.string() }))
       .exactOptional()
       .describe('the first 20 volumes with a refused client at this node; absent if there is none; since 0.8.0'),
+    writeLogErrors: z
+      .array(z.object({ name: z.string(), error: z.string() }))
+      .exactOptional()
+      .describe('the first 20 volumes of this owner whose logged data cannot be stored in its block; since 0.8.0'),
     certificates: z.array(certificateProbe(z)),
   });

@@ -50,6 +50,7 @@ import type {
   LoadPending,
   LoadQuery,
   LoadReport,
+  LogStatistics,
   OwnedVolume,
   ReadAheadStatistics,
   RemovalOptions,
@@ -168,7 +169,14 @@ export type ClientDetails = Omit<ClientView, 'node' | 'host'>;
 export interface DataProbes
   extends Pick<
     NodeProbes,
-    'objectIndex' | 'certificates' | 'ioErrors' | 'attachErrors' | 'waitingDevices' | 'refusedWriters' | 'diskCache'
+    | 'objectIndex'
+    | 'certificates'
+    | 'ioErrors'
+    | 'attachErrors'
+    | 'waitingDevices'
+    | 'refusedWriters'
+    | 'writeLogErrors'
+    | 'diskCache'
   > {
   /** The peers whose data links are needed, and have no connection at the moment. */
   readonly disconnected: readonly string[];
@@ -191,6 +199,7 @@ export interface DataStatistics extends IoStatistics {
   readonly clientLimit: number;
   readonly unfencedBytes: number;
   readonly readAhead: ReadAheadStatistics;
+  readonly writeLog?: LogStatistics | undefined;
   readonly diskCache?: DiskCacheStatus | undefined;
   readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
 }

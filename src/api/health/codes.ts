@@ -20,6 +20,7 @@ export const HEALTH_CODES = {
   'osd-down': code('OSD down', 'warning'),
   'data-damaged': code('Data is damaged', 'critical'),
   'writes-lost': code('Writes were lost', 'critical'),
+  'write-log-failing': code('Write log failing', 'critical'),
   'node-down': code('Node down', 'warning'),
   'link-down': code('Link down', 'warning', 'critical'),
   'link-flapping': code('Link flapping', 'warning'),

@@ -49,6 +49,7 @@ import { recentErrors } from '../../services/probes/io-errors.ts';
 import { isLogOnStoreDisk } from '../../services/probes/log-disk.ts';
 import { StoreAccessWatch } from '../../services/probes/store-access.ts';
 import { WaitingDevices } from '../../services/probes/waiting-devices.ts';
+import { probeWriteLogs } from '../../services/probes/write-logs.ts';
 import { watchStoreKey } from '../../services/store-keys/used-slots.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import { DATA_LINK_LIMITS, type DeviceDirectory, IoMeter, locateBlocks } from '../../volume/index.ts';
@@ -303,6 +304,7 @@ function probe(): DataProbes {
   const { index, meter, volumes, peers, nodeStore, servers } = data();
   // Not awaited, because a file server may hang. The next probe has the result.
   void nodeStore.pin?.check();
+  const stats = volumes.stats();
   return {
     objectIndex: index.sample(),
     certificates: certificatesInUse(systemClock.wallMs()),
@@ -311,7 +313,8 @@ function probe(): DataProbes {
       servers.flatMap((server) => server.deviceWaits()),
       volumes.catalog,
     ),
-    ...probeRefusals(volumes.stats(), volumes.catalog),
+    ...probeRefusals(stats, volumes.catalog),
+    ...probeWriteLogs(stats, volumes.catalog),
     ...data().diskCache.sample(),
     disconnected: peers.active().flatMap(({ name, connected }) => (connected ? [] : name)),
     losses: peers.losses(),
@@ -327,6 +330,7 @@ function statistics(): DataStatistics {
   return {
     ...meter.statistics(),
     readAhead: data().readAheadBudget.statistics,
+    writeLog: data().logBudget?.statistics,
     diskCache: data().store.diskCache?.status(),
     unfencedBytes: data().volumes.unfencedBytes,
     clients: servers.reduce((sum, { clients }) => sum + clients, 0),

@@ -41,6 +41,7 @@ import { healthMetrics } from './health.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
 import { readAheadMetrics } from './read-ahead.ts';
 import { volumeMetrics } from './volumes.ts';
+import { writeLogMetrics } from './write-log.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
 const RESPONSE_TIMEOUT_MS = 1000;
@@ -121,7 +122,12 @@ export class NodeMetrics {
       ...this.ofLinks(remote),
       ...(data === null
         ? []
-        : [...ofIo(data), ...readAheadMetrics(data.readAhead), ...diskCacheMetrics(data.diskCache)]),
+        : [
+            ...ofIo(data),
+            ...readAheadMetrics(data.readAhead),
+            ...writeLogMetrics(data.writeLog),
+            ...diskCacheMetrics(data.diskCache),
+          ]),
       ...(data === null ? [] : volumeMetrics(data.series, this.sources.registry)),
       ...ofStore(remote),
       clusterGauge(

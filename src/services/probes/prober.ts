@@ -88,6 +88,7 @@ export class Prober {
       attachErrors: latest?.attachErrors ?? [],
       ...(latest?.waitingDevices && { waitingDevices: latest.waitingDevices }),
       ...(latest?.refusedWriters && { refusedWriters: latest.refusedWriters }),
+      ...(latest?.writeLogErrors && { writeLogErrors: latest.writeLogErrors }),
       certificates: [...certificatesInUse(clock.wallMs()), ...(latest?.certificates ?? []), ...gateway.certificates],
     };
   }

@@ -72,6 +72,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'devices-waiting': { check: 'devices' },
   'io-errors': { check: 'data' },
   'attach-failing': { check: 'data' },
+  'write-log-failing': { check: 'data' },
   'writer-refused': { check: 'data' },
   'snapshot-unsynced': { check: 'data' },
   'client-limit': {

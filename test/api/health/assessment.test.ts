@@ -172,6 +172,11 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     probes({}, { waitingDevices: [{ kind: 'volume', name: 'a' }] }),
   ],
   ['warning snapshot-unsynced', 'of volume web may lack', { unsynced: [{ name: 'web' }] }],
+  [
+    'critical write-log-failing',
+    'volume a cannot be stored in their blocks. They are safe in the write log, but snapshots and backups fail. Cause: gone.',
+    probes({}, { writeLogErrors: [{ name: 'a', error: 'gone' }] }),
+  ],
   ['warning writer-refused', 'attached: a at node n2.', probes({}, { refusedWriters: [{ name: 'a' }] })],
   ['critical io-errors', 'on volume a (corrupt) and volume b (corrupt).', probes(failedIo('a'), failedIo('a', 'b'))],
   ['critical attach-failing', 'n2 could not attach volume a', probes({}, { attachErrors: failedIo('a').ioErrors })],

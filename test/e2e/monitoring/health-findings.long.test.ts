@@ -30,6 +30,7 @@ import {
   failedWriteBack,
   KEY_FAULTS,
   KILLED_OSD,
+  LOST_BASE_BLOCK,
   MISSING_CACHE_DISK,
   MISSING_MANAGER,
   STORE_FAULTS,
@@ -150,7 +151,9 @@ requireTools(['root', 'faketime', 'chattr', ...DISK_TOOLS])('health findings of 
 });
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
-  testFaults([MISSING_MANAGER, MISSING_CACHE_DISK, KILLED_OSD], () => startCluster({ store: 'rados', nodes: 1 })),
+  testFaults([MISSING_MANAGER, LOST_BASE_BLOCK, MISSING_CACHE_DISK, KILLED_OSD], () =>
+    startCluster({ store: 'rados', nodes: 1 }),
+  ),
 );
 
 requireTools(['root', 'minio', ...DISK_TOOLS])('health findings with S3', () =>

@@ -374,16 +374,41 @@ it('counts the volumes without a recent backup', async () => {
   ]);
 });
 
-it('has every metric with its help in docs/reference/metrics.md', async () => {
+function idleStatistics() {
   const idle = { counts: [], sumMs: 0 };
-  const statistics = {
+  return {
     ...{ io: IO_NAMES.map(() => idle), bytes: [], failures: IO_NAMES.map(() => []), store: [], handoverPauses: idle },
     ...{ waiting: 0, oldestMs: 0, clients: 0, clientLimit: 0, unfencedBytes: 0, links: [] },
     readAhead: { memoryBytes: 0, fetchedBytes: 0, hitBytes: 0, failures: 0 },
   };
+}
+
+it('exports each statistic of the write logs', async () => {
+  const writeLog = {
+    ...{ heldBytes: 1, writers: 2, limitBytes: 3 },
+    ...{ loggedWrites: 4, loggedBytes: 5, frames: 6, writeHomes: 7, replayedFrames: 8 },
+  };
+  const metrics = nodeMetrics(new RegistryHarness(), {
+    links: { memberNames: () => [], ...NO_LINKS, call: never },
+    dataStatistics: async () => ({ ...idleStatistics(), writeLog }),
+    volumeSeries: async () => ({ volumes: [], other: [] }),
+  });
+  expect(await values(metrics, 'archipelago_write_log_')).toEqual({
+    held_bytes: 1,
+    writers: 2,
+    limit_bytes: 3,
+    writes_total: 4,
+    written_bytes_total: 5,
+    frames_total: 6,
+    write_homes_total: 7,
+    replayed_frames_total: 8,
+  });
+});
+
+it('has every metric with its help in docs/reference/metrics.md', async () => {
   const families = await nodeMetrics(new RegistryHarness(), {
     links: { memberNames: () => [], ...NO_LINKS, call: never },
-    dataStatistics: async () => statistics,
+    dataStatistics: async () => idleStatistics(),
     volumeSeries: async () => ({ volumes: [], other: [] }),
   }).collect();
   const rows = families.map(({ name, type, help }) => {

@@ -16,6 +16,7 @@ export function checkIo({ cluster }: HealthFacts): RuleResults {
     checkWaitingDevices(cluster),
     ...checkClientErrors(cluster),
     checkRefusedWriters(cluster),
+    checkWriteLogs(cluster),
   ];
 }
 
@@ -128,6 +129,18 @@ function checkRefusedWriters({ nodes }: ClusterView): HealthProblem | false {
       '`archipelago volume writers NAME many` and restart it.',
     affected: [...new Set(refusals.map(({ name }) => name))].map((name) => ({ kind: 'volume', name })),
   };
+}
+
+function checkWriteLogs({ nodes }: ClusterView): HealthProblem | false {
+  const volumes = nodes.flatMap(({ probes }) => probes?.writeLogErrors ?? []);
+  return problemOf('write-log-failing', 'volume', volumes, () => ({
+    message:
+      `Logged writes of ${namesOf('volume', volumes)} cannot be stored in their blocks. ` +
+      `They are safe in the write log, but snapshots and backups fail.${causeOf(volumes)}`,
+    hint:
+      'Repair the store if it is failing. Otherwise `archipelago volume check NAME` lists the damaged blocks: ' +
+      'repair each, or overwrite or discard all of it.',
+  }));
 }
 
 function checkClientErrors(cluster: ClusterView): RuleResults {

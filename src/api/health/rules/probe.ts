@@ -100,7 +100,9 @@ function checkSpace(cluster: ClusterView): HealthProblem | false {
   if (isCeph && space?.availableBytes === null)
     return {
       code: 'store-space-unknown',
-      message: 'The free space of the store is unknown. Without a manager, Ceph reports none and enforces no quota.',
+      message:
+        'The free space of the store is unknown. Without a manager, Ceph reports none and enforces no quota, ' +
+        'and volumes use no write log.',
       hint: 'Start `ceph-mgr`.',
     };
   if (space?.availableBytes == null || !isStoreScarce(space)) return checkQuotas(cluster);

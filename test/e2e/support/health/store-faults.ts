@@ -1,6 +1,6 @@
 /** Faults of the store of a single node. */
 import { globSync, renameSync, rmSync, statfsSync } from 'node:fs';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 import { ceph, startManager } from '../../../../chaos/ceph/cluster.ts';
 import { loadConfig } from '../../../../src/daemon/config.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
@@ -9,7 +9,8 @@ import { fillUp } from '../../../support/small-disk.ts';
 import { sharedCeph } from '../ceph.ts';
 import type { Cluster } from '../cluster.ts';
 import { run } from '../processes.ts';
-import { configOf, type Fault, freeze, reconfigure, storeOf } from './fault.ts';
+import { objectsIn, radosIn } from '../write-log.ts';
+import { configOf, type Fault, freeze, PATIENCE, reconfigure, storeOf } from './fault.ts';
 
 async function leaveFree(cluster: Cluster, fraction: number) {
   const filler = storeOf(cluster, 'filler');
@@ -99,6 +100,34 @@ export const MISSING_MANAGER: Fault = {
   findings: { 'store-space-unknown': 'note' },
   // The Ceph cluster of the tests starts without one.
   cause: async () => async () => startManager(await sharedCeph()),
+};
+
+/** Needs a Ceph manager, without which no write is logged. */
+export const LOST_BASE_BLOCK: Fault = {
+  name: 'a logged write to a block whose base is missing',
+  findings: { 'write-log-failing': 'critical' },
+  affects: 'logged',
+  async cause(cluster) {
+    const block = Buffer.alloc(4 << 20, 1);
+    await cluster.createVolume('logged', '8M');
+    const client = await NbdClient.connect(cluster.uri('logged', 'n1'));
+    await client.write(0, block);
+    await cluster.json('volume', 'snapshot', 'logged', 'base');
+    const names = (await objectsIn(cluster, 'blocksPool')).filter((name) => name.startsWith('block.'));
+    await radosIn(cluster, 'blocksPool', 'rm', ...names);
+    // The log starts when the node has measured the free space.
+    await vi.waitFor(async () => {
+      await client.write(block.length, block.subarray(0, 4096));
+      expect(await cluster.admin('n1').metrics()).toMatch(/^archipelago_write_log_limit_bytes [1-9]/m);
+    }, PATIENCE);
+    // A part of a page needs the rest from the base.
+    await client.write(512, block.subarray(0, 512));
+    return async () => {
+      await client.write(0, block);
+      await client.close();
+      await cluster.json('volume', 'snapshot', 'logged', 'repaired');
+    };
+  },
 };
 
 /** For an encrypted store. */
