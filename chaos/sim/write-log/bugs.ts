@@ -63,7 +63,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
   bug('drain-skips-replayed', 'a log without an append of this owner counts as drained', 1, 'unwritten', (log) =>
     wrap(log, 'drain', (run) => () => (log.end === log.appender.first ? Promise.resolve() : run())),
   ),
-  bug('failed-home-drops-data', 'a failed write-home counts as done', 5, 'no-lost-write', ({ homes }) =>
+  bug('failed-home-drops-data', 'a failed write-home counts as done', 2, 'no-lost-write', ({ homes }) =>
     wrap(homes, 'write', (run) => async (...args) => {
       const error = await run(...args);
       return error?.code === 'no-space' ? error : null;

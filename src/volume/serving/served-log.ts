@@ -88,7 +88,7 @@ export class ServedLog implements BudgetedLog {
       // Until its damaged slots are emptied, the next owner would refuse the log again.
       await this.empty();
     }
-    if (heldBytes > 0) budget?.add(this);
+    if (heldBytes > 0 && !this.isStopped) budget?.add(this);
     this.core.setLimit(0);
   }
 

@@ -28,6 +28,8 @@ import type { VolumeBelow } from './volume-below.ts';
 import { LOG_FACTOR, overlaps, WriteHome } from './write-home.ts';
 
 const IDLE_MS = 5000;
+/** How long changes wait for room. A write-home on a stalled OSD must not stop the volume's other blocks. */
+const STALL_MS = 500;
 const SIZES = { slotBytes: 4 << 20, frameBytes: 1 << 20, loggedBytes: 32 << 10 };
 /** A cancel of this range only makes the log append a frame. */
 const NO_RANGE: Range = { offset: 0, length: 0 };
@@ -112,12 +114,13 @@ export class WriteLog {
   private readonly drains: Settle[] = [];
   private isOpen = false;
   private limitBytes = 0;
-  /** The log holds more than a new limit allows. Writes go in place meanwhile, because that can last long. */
+  /** The log lacks room after a new limit or a stall. Writes go in place meanwhile, because that can last long. */
   private isOverdrawn = false;
   private isFull = false;
   private isIdle = false;
   private lastLoggedMs = 0;
   private idleTimer: Timer | null = null;
+  private stallTimer: Timer | null = null;
   private failure: ArchipelagoError | null = null;
 
   constructor(options: WriteLogOptions) {
@@ -254,6 +257,7 @@ export class WriteLog {
     if (this.failure !== null) return;
     this.failure = error;
     this.idleTimer?.cancel();
+    this.stallTimer?.cancel();
     this.homes.endDelay();
     this.slots.stop();
     this.options.onStopped(error);
@@ -342,7 +346,10 @@ export class WriteLog {
     this.isStarting = true;
     for (let io = this.changes.first; io !== null && !this.isLocked(io); io = this.changes.first) {
       const isLogged = this.shouldLog(io);
-      if (isLogged && !this.hasRoom) break;
+      if (isLogged && !this.hasRoom) {
+        this.stallTimer ??= this.options.clock.setTimer(STALL_MS, this.checkStall);
+        break;
+      }
       this.changes.shift();
       this.pays = null;
       if (io.isAbandoned()) this.below.respond(io, abandonedError());
@@ -438,7 +445,8 @@ export class WriteLog {
     if (!isEmptying || this.overlay.heldBytes > 0 || !this.appender.isIdle) return;
     // Records that are home are replayed until a frame with a later `start` is stored.
     if (this.isInUse) void this.cancel([NO_RANGE]);
-    else this.endDrains(null);
+    // A change that holds a lock has yet to append its cancel.
+    else if (this.locks.length === 0) this.endDrains(null);
   }
 
   private endDrains(error: ArchipelagoError | null): void {
@@ -454,6 +462,12 @@ export class WriteLog {
     this.lastLoggedMs = this.options.clock.nowMs();
     this.idleTimer ??= this.options.clock.setTimer(IDLE_MS, this.checkIdle);
   }
+
+  private readonly checkStall = (): void => {
+    this.stallTimer = null;
+    this.isOverdrawn ||= this.options.clock.nowMs() - this.lastLoggedMs >= STALL_MS;
+    this.startChanges();
+  };
 
   private readonly checkIdle = (): void => {
     const { clock } = this.options;

@@ -273,3 +273,32 @@ it('finds the slots beyond a count that is too low, once the loss is accepted', 
   await disk.takeOver(null);
   await disk.expectDurableContent();
 });
+
+it('writes in place while a stalled write-home keeps the log full', async () => {
+  const disk = await Disk.start();
+  await disk.writeLogged(0, SECTOR);
+  const stall = Promise.withResolvers<void>();
+  const start = disk.served.start.bind(disk.served);
+  vi.spyOn(disk.served, 'start').mockImplementationOnce((lock) => void stall.promise.then(() => start(lock)));
+  disk.log.setLimit(8192);
+  await disk.writeLogged(4096, SECTOR);
+  const waiting = disk.write(BLOCK, SECTOR);
+  await nextTurn();
+  disk.clock.advance(500);
+  await waiting;
+  expect(disk.log.heldBytes).toBe(8192);
+  stall.resolve();
+  await disk.expectDurableContent();
+});
+
+it('ends a drain only after the cancel of a change in flight', async () => {
+  const disk = await Disk.start();
+  for (let turns = 0; turns < 40; turns++) {
+    await disk.zero(0, BLOCK);
+    await disk.writeLogged(0, SECTOR);
+    const drained = disk.log.drain().then(() => disk.budget.counters.frames);
+    for (let turn = 0; turn < turns; turn++) await nextTurn();
+    await disk.write(0, 2 * BLOCK);
+    expect(await drained).toBe(disk.budget.counters.frames);
+  }
+});
