@@ -4,6 +4,7 @@
  *
  * Invariant: no decision affects correctness, and each takes constant time and memory.
  */
+import { SECTOR_BYTES } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
 
 /** Blocks whose numbers differ by a multiple of this share an entry, and make each other look less recent. */
@@ -19,9 +20,12 @@ const SHARE_WINDOW = 64;
 export class LogPolicy {
   private readonly blockSizeBytes: number;
   private readonly isErasureCoded: () => boolean;
-  /** Pairs of a block's number and `writtenBytes` after its last write. A volume without small writes has none. */
-  private lastWrites: Float64Array | null = null;
-  private writtenBytes = 0;
+  /**
+   * Pairs of a block's number and `writtenSectors` after its last write, both modulo 2^32. A volume without small
+   * writes has none.
+   */
+  private lastWrites: Int32Array | null = null;
+  private writtenSectors = 0;
   private meanDepth = 1;
   private recentShare = 0;
 
@@ -32,13 +36,14 @@ export class LogPolicy {
 
   /** Must be called once for each small write. `depth` counts the outstanding changes, including this one. */
   observe({ offset, length, precedingBytes }: VolumeIo, depth: number, limitBytes: number): boolean {
-    this.lastWrites ??= new Float64Array(2 * TRACKED_BLOCKS).fill(-1);
+    this.lastWrites ??= new Int32Array(2 * TRACKED_BLOCKS).fill(-1);
     const block = Math.floor(offset / this.blockSizeBytes);
     const at = 2 * (block % TRACKED_BLOCKS);
-    const isRecent = this.lastWrites[at] === block && this.writtenBytes - this.lastWrites[at + 1]! < limitBytes;
-    this.writtenBytes += length;
+    const ageBytes = ((this.writtenSectors - this.lastWrites[at + 1]!) >>> 0) * SECTOR_BYTES;
+    const isRecent = this.lastWrites[at] === (block | 0) && ageBytes < limitBytes;
+    this.writtenSectors = (this.writtenSectors + length / SECTOR_BYTES) | 0;
     this.lastWrites[at] = block;
-    this.lastWrites[at + 1] = this.writtenBytes;
+    this.lastWrites[at + 1] = this.writtenSectors;
     this.meanDepth += (depth - this.meanDepth) / DEPTH_WINDOW;
     this.recentShare += (Number(isRecent) - this.recentShare) / SHARE_WINDOW;
     if (!isRecent || precedingBytes >= STREAM_BYTES) return false;
