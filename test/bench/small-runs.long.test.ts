@@ -40,6 +40,7 @@ const RUNS = [
   'images --data 16 --size 64 --rounds 1',
   'limits --seconds 1',
   'links --seconds 1 --nodes 9',
+  'mapping --rounds 1',
   'maps --only bytes',
   'members --members 9 --seconds 1',
   'names --names 10000 --requests-only',

@@ -2,9 +2,12 @@
  * The files that the processes of this host use. Any of them may be on a file system whose server is unresponsive,
  * where a `stat` never returns. So a file's mount comes from /proc alone: from the mount id in `fdinfo`, or from the
  * mount table of the process's own namespace.
+ *
+ * The reads for each process and descriptor are synchronous, because the kernel responds from memory, and the thread
+ * pool would cost several times the CPU time.
  */
-import { readFileSync, readlinkSync } from 'node:fs';
-import { readdir, readFile, readlink, stat } from 'node:fs/promises';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isSystemError, nextTurn } from '../../base/index.ts';
 import { mountContaining } from './mount-table.ts';
@@ -12,7 +15,8 @@ import { type Mount, parseMounts } from './mounts.ts';
 
 /** Those that can have device nodes, and answer a `stat` of an open file from memory. An overlay asks its layers. */
 const LOCAL_FILE_SYSTEMS = /^(devtmpfs|tmpfs|ramfs|ext[234]|xfs|btrfs)$/;
-const BATCH_DESCRIPTORS = 64;
+/** The number of processes or descriptors that are examined in one turn of the event loop. */
+const BATCH_ENTRIES = 64;
 
 interface OpenFile {
   /** Its path in /proc. */
@@ -36,8 +40,9 @@ export class ProcessFiles {
   static async scan(): Promise<ProcessFiles> {
     const files = new ProcessFiles((await readdir('/proc')).filter((name) => /^\d+$/.test(name)));
     const views = new Set<string>();
-    for (const pid of files.pids) {
-      const [namespace, root] = await Promise.all([linkOf(pid, 'ns/mnt'), linkOf(pid, 'root')]);
+    for (const [at, pid] of files.pids.entries()) {
+      if (at % BATCH_ENTRIES === 0) await nextTurn();
+      const [namespace, root] = [linkOf(pid, 'ns/mnt'), linkOf(pid, 'root')];
       if (namespace === null || root === null) continue;
       files.namespaces.set(pid, namespace);
       if (!views.has(`${namespace} ${root}`) && (await files.addTable(pid, namespace, root)))
@@ -60,7 +65,7 @@ export class ProcessFiles {
   /** Whether the process has an open file, its working or root directory, or its program on one of the file systems. */
   async hasFilesOn(pid: string, devices: ReadonlySet<string>): Promise<boolean> {
     const table = this.tables.get(this.namespaces.get(pid) ?? '') ?? [];
-    const paths = await Promise.all(['cwd', 'root', 'exe'].map((link) => linkOf(pid, link)));
+    const paths = ['cwd', 'root', 'exe'].map((link) => linkOf(pid, link));
     const used = [
       ...paths.map((path) => (path?.startsWith('/') ? mountContaining(table, path) : undefined)),
       ...(await this.descriptorsOf(pid)).map(({ mount }) => mount),
@@ -84,10 +89,10 @@ export class ProcessFiles {
 
   /** Omits sockets and pipes, and the files of a mount that no namespace has any more. */
   private async descriptorsOf(pid: string): Promise<OpenFile[]> {
-    const descriptors = (await readdir(`/proc/${pid}/fd`).catch(nullIfGone)) ?? [];
+    const descriptors = unlessGone(() => readdirSync(`/proc/${pid}/fd`)) ?? [];
     const found: OpenFile[] = [];
     for (const [at, descriptor] of descriptors.entries()) {
-      if (at % BATCH_DESCRIPTORS === 0) await nextTurn();
+      if (at % BATCH_ENTRIES === 0) await nextTurn();
       const mount = this.mountsById.get(mountIdOf(pid, descriptor) ?? '');
       if (mount !== undefined) found.push({ link: `/proc/${pid}/fd/${descriptor}`, mount });
     }
@@ -109,22 +114,25 @@ export async function readProcessFile(pid: string, name: string): Promise<string
   return text ?? '';
 }
 
-/** Synchronous, because the kernel responds from memory, and the thread pool would cost several times the CPU time. */
 function mountIdOf(pid: string, descriptor: string): string | null {
-  try {
+  return unlessGone(() => {
     // The `fdinfo` of other descriptors can be long, and takes their locks.
     if (!readlinkSync(`/proc/${pid}/fd/${descriptor}`).startsWith('/')) return null;
     return /^mnt_id:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/fdinfo/${descriptor}`, 'utf8'))?.[1] ?? null;
+  });
+}
+
+function linkOf(pid: string, name: string): string | null {
+  return unlessGone(() => readlinkSync(`/proc/${pid}/${name}`));
+}
+
+/** Returns null if the entry is gone, or is a path that the kernel cannot show because it is longer than a page. */
+function unlessGone<Value>(read: () => Value): Value | null {
+  try {
+    return read();
   } catch (error) {
     return isSystemError(error, 'EINVAL', 'ENAMETOOLONG') ? null : nullIfGone(error as NodeJS.ErrnoException);
   }
-}
-
-/** The kernel cannot show a path that is longer than a page. */
-function linkOf(pid: string, name: string): Promise<string | null> {
-  return readlink(`/proc/${pid}/${name}`).catch((error: NodeJS.ErrnoException) =>
-    isSystemError(error, 'ENAMETOOLONG') ? null : nullIfGone(error),
-  );
 }
 
 /** Ignores errors from processes and descriptors that disappear, or are inaccessible, during the scan. */

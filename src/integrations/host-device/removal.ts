@@ -7,6 +7,8 @@ import { hasItsDevice, whilePinned } from './identity.ts';
 import { run, tryRun } from './programs.ts';
 import { type DeviceRecord, isHelperRunning, readIfPresent, readRecord } from './record.ts';
 
+/** A helper usually ends within a few milliseconds, so the first polls are frequent. */
+const FAST_POLLING = { timeoutMs: 100, intervalMs: 2 };
 const POLL_MS = 50;
 /** Perl misses a signal that arrives just before it blocks, so the request is repeated. */
 const REPEAT_MS = 1_000;
@@ -27,6 +29,7 @@ export async function removeDevice(directory: string, record: DeviceRecord, cloc
     }
     return false;
   };
+  if (await retryUntil({ clock, ...FAST_POLLING }, isGone)) return;
   if (await retryUntil({ clock, timeoutMs: TIMEOUT_MS, intervalMs: POLL_MS }, isGone)) return;
   const hint = 'it may be in use again, or its I/O may be waiting; `archipelago volume mapped` shows that';
   throw new ArchipelagoError('timeout', `timed out waiting for ${device} to be removed`, { hint });
