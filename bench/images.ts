@@ -1,10 +1,14 @@
 /**
  * Import and export of a 10 GiB image with 1 GiB of data, raw and qcow2, compared with `qemu-img convert`.
  *
- * Both use the same kind of volume. Each import has a new volume, and each copy ends with a sync (qemu-img uses the
- * cache mode `writeback`). The two runs of a pair are consecutive, and their order alternates.
+ * Both use the same kind of volume. Each import has a new volume, and each copy ends with a sync. For an import,
+ * qemu-img uses the cache mode `writeback`. For an export it is faster in its default mode, with one `sync` afterwards.
+ * The two runs of a pair are consecutive, and their order alternates.
  *
- * Arguments: `--data M` and `--size M` in MiB (default 1024 and 10240), `--rounds N` (default 3).
+ * In the case `file export`, qemu-img converts the raw image file instead, and so needs no NBD.
+ *
+ * Arguments: `--data M` and `--size M` in MiB (default 1024 and 10240), `--rounds N` (default 3), and `--only TEXT` for
+ * the cases that contain TEXT, such as `export qcow2`.
  */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,6 +35,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       data: { type: 'string', default: '1024' },
       size: { type: 'string', default: '10240' },
       rounds: { type: 'string', default: '3' },
+      only: { type: 'string', default: '' },
     },
   });
   return inDirectory(async (directory) => {
@@ -44,16 +49,24 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       join(directory, 'image.raw'),
       join(directory, 'image.qcow2'),
     ]);
+    // The write-back of the images must not compete with the first round.
+    await execute('sync', ['--file-system', directory]);
     return withCluster(directory, async (cluster) => {
       const results: BenchResult[] = [];
+      await cluster.jsonVia('n1', 'volume', 'import', join(directory, 'image.raw'), 'source');
       for (const format of FORMATS) {
-        for (const [way, both] of [
-          ['import', imports],
-          ['export', exports],
+        for (const [way, peerSource] of [
+          ['import', null],
+          ['export', cluster.uri('source', 'n1')],
+          ['file export', join(directory, 'image.raw')],
         ] as const) {
+          if (!`${way} ${format}`.includes(values.only)) continue;
           const pairs: Pair[] = [];
           for (let round = 0; round < Number(values.rounds); round++) {
-            pairs.push(await both({ cluster, directory }, format, round));
+            const scene = { cluster, directory };
+            pairs.push(
+              await (peerSource === null ? imports(scene, format, round) : exports(scene, format, round, peerSource)),
+            );
             note(`  ${way} ${format}: ${pairs.at(-1)!.ours.toFixed(2)} s, qemu-img ${pairs.at(-1)!.peer.toFixed(2)} s`);
           }
           const { ours, peer } = middlePair(pairs);
@@ -100,27 +113,23 @@ async function imports({ cluster, directory }: Scene, format: string, round: num
   return pair;
 }
 
-async function exports({ cluster, directory }: Scene, format: string, round: number): Promise<Pair> {
-  await cluster.jsonVia('n1', 'volume', 'import', join(directory, 'image.raw'), 'source');
+/** `peerSource` is the raw image that qemu-img reads. */
+async function exports(
+  { cluster, directory }: Scene,
+  format: string,
+  round: number,
+  peerSource: string,
+): Promise<Pair> {
   const file = (who: string) => join(directory, `${who}.${format}`);
   const pair = await inTurn(round, {
     ours: () => cluster.jsonVia('n1', 'volume', 'export', 'source', file('ours'), '--format', format),
-    peer: () =>
-      execute('qemu-img', [
-        'convert',
-        '-t',
-        'writeback',
-        '-f',
-        'raw',
-        '-O',
-        format,
-        cluster.uri('source', 'n1'),
-        file('peer'),
-      ]),
+    async peer() {
+      await execute('qemu-img', ['convert', '-f', 'raw', '-O', format, peerSource, file('peer')]);
+      await execute('sync', [file('peer')]);
+    },
   });
   await execute('qemu-img', ['compare', '-f', format, '-F', 'raw', file('ours'), join(directory, 'image.raw')]);
   for (const who of ['ours', 'peer']) rmSync(file(who));
-  await cluster.jsonVia('n1', 'volume', 'rm', 'source');
   return pair;
 }
 

@@ -8,7 +8,10 @@ export interface ConvertOptions extends Pick<CopyOptions, 'onProgress'> {
   readonly signal: AbortSignal;
 }
 
-/** Runs `qemu-img convert` until the output is synced. `what` names the operation in error messages. */
+/**
+ * Runs `qemu-img convert`, which syncs its output only if `args` set a cache mode such as `-t writeback`. `what` names
+ * the operation in error messages.
+ */
 export async function convert(
   args: readonly string[],
   what: string,
@@ -17,7 +20,7 @@ export async function convert(
 ): Promise<void> {
   signal.throwIfAborted();
   // A separate process group, so that Ctrl-C reaches only this process.
-  const child = spawn('qemu-img', ['convert', '-p', '-t', 'writeback', ...args], {
+  const child = spawn('qemu-img', ['convert', '-p', ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
     env: { ...process.env, LC_ALL: 'C' },

@@ -16,6 +16,7 @@ import type { ImageSink } from './copy.ts';
 import { fileSink, fileSource, nbdSink, streamSink } from './endpoints.ts';
 import { descriptorOf, isNbd } from './locations.ts';
 import { isRbd, newRbdImage } from './rbd-image.ts';
+import { withWriteBack } from './write-back.ts';
 
 /** The kernel's limit for a chain of symbolic links. */
 const MAX_LINKS = 40;
@@ -95,7 +96,7 @@ function tooSmall({ destination, sizeBytes }: DestinationOptions, foundBytes: nu
 async function openFile(
   path: string,
   inPlace: boolean,
-  { destination, format }: DestinationOptions,
+  { destination, format, clock }: DestinationOptions,
 ): Promise<ImageDestination> {
   const written = inPlace ? path : await createTemporarySibling(path, destination);
   const discard = () => rm(written, { force: true });
@@ -106,7 +107,7 @@ async function openFile(
     const file =
       format === 'raw'
         ? withSpaceHint(await fileSink(written, destination), destination, hint)
-        : convertedFile(written, destination, hint);
+        : await convertedFile(written, destination, hint, clock);
     return inPlace ? file : { ...file, keep: () => replace(written, path), discard };
   } catch (error) {
     if (!inPlace) await discard();
@@ -148,18 +149,22 @@ async function replace(written: string, path: string): Promise<void> {
   }
 }
 
-function convertedFile(path: string, destination: string, hint: string): ConvertedFile {
+/**
+ * This process syncs the file instead of qemu-img, which would stop the copy for three syncs in each 512 MiB of the
+ * disk that has data. Those keep an unfinished image consistent, which is useless here. The file is open from the
+ * start, so that its syncs report every write-back error.
+ */
+async function convertedFile(path: string, destination: string, hint: string, clock: Clock): Promise<ConvertedFile> {
+  const what = `writing ${destination}`;
+  const file = await open(path, 'r+').catch((error: unknown) => {
+    throw ArchipelagoError.from(error, what);
+  });
   return {
-    copyFrom: (uri, dataBytes, monitor) =>
-      explainNoSpace(
-        convert(['-f', 'raw', '-O', 'qcow2', uri, path], `writing ${destination}`, dataBytes, monitor),
-        destination,
-        hint,
-      ),
-    async close() {
-      const file = await open(path, 'r+');
-      await file.sync().finally(() => file.close());
+    copyFrom(uri, dataBytes, monitor) {
+      const writing = convert(['-t', 'unsafe', '-f', 'raw', '-O', 'qcow2', uri, path], what, dataBytes, monitor);
+      return explainNoSpace(withWriteBack(file, clock, writing), destination, hint);
     },
+    close: () => explainNoSpace(file.sync(), destination, hint).finally(() => file.close()),
   };
 }
 

@@ -51,7 +51,12 @@ export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskO
 function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, 'copyTo' | 'read'> {
   return {
     copyTo: (uri, monitor) =>
-      convert(['-n', '-W', '--target-is-zero', '-O', 'raw', image, uri], `copying ${what}`, dataBytes, monitor),
+      convert(
+        ['-t', 'writeback', '-n', '-W', '--target-is-zero', '-O', 'raw', image, uri],
+        `copying ${what}`,
+        dataBytes,
+        monitor,
+      ),
     async read(clock) {
       const { client, close } = await serveImage({ image, what, readOnly: true }, clock);
       return { ...nbdSource(client), close };
