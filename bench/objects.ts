@@ -10,8 +10,9 @@
  * With `--s3` one node runs against one node each of MinIO and Garage, over S3, for 1.5 seconds a turn. Both must be on
  * the PATH (`micromamba create --prefix DIR --channel conda-forge minio-server garage`). Two more cases measure the
  * gateway's peak memory during an upload of 5 GiB. `--processes N` sets `objects.processes`. It needs 20 GiB of space.
+ * In a cold turn, one client downloads eight objects once each, after their files have left the page cache.
  * `--peer MinIO` or `--peer Garage` leaves the other one out.
- * With `--s3 --store rados` the peer is radosgw, and those two cases do not run. The block cache is off, because
+ * With `--s3 --store rados` the peer is radosgw, and those three cases do not run. The block cache is off, because
  * radosgw has none.
  *
  * With `--against FOLDER` the peer is another installed checkout of Archipelago, on the file store. Every measured PUT
@@ -46,6 +47,7 @@ import { type Bar, figure, middlePair } from './support/figures.ts';
 import { interruptible } from './support/interruptible.ts';
 import { Bodies } from './support/objects/bodies.ts';
 import { ObjectClient } from './support/objects/client.ts';
+import { COLD_DOWNLOADS, coldDownloads } from './support/objects/cold-downloads.ts';
 import { disks } from './support/objects/disks.ts';
 import { growth } from './support/objects/growth.ts';
 import { ACCOUNT, type Door, startRadosgw, startSwift, USER } from './support/objects/peers.ts';
@@ -244,7 +246,8 @@ function overS3(settings: Settings, processes: number, isOnCeph: boolean, peer?:
     const servers = isOnCeph
       ? await startS3OnCeph(directory, processes, atEnd)
       : [await startS3Node(directory, processes, atEnd)];
-    if (!isOnCeph && cases.length > 0)
+    const hasColdCase = COLD_DOWNLOADS.includes(settings.only);
+    if (!isOnCeph && (cases.length > 0 || hasColdCase))
       for (const [name, start] of peers) servers.push(await start(join(directory, name.toLowerCase()), atEnd));
     const systems = await Promise.all(servers.map((server) => prepareS3(server, signal)));
     atEnd(() => systems.forEach(({ client }) => void client.close()));
@@ -252,6 +255,7 @@ function overS3(settings: Settings, processes: number, isOnCeph: boolean, peer?:
     for (const each of cases)
       results.push(...(await compare(each, ({ name }) => ({ rate: each.overS3![name!] }), systems, settings)));
     if (isOnCeph) return results;
+    if (hasColdCase) results.push(...(await coldDownloads(systems, directory, LARGE_BODIES, settings.turns)));
     const { client, pids } = systems[0]!;
     const gateways = pids().filter((pid) => readFileSync(`/proc/${pid}/cmdline`).includes('/node/objects/main.ts'));
     return [...results, ...(await uploadMemory(client, gateways, settings.only))];

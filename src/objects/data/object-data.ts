@@ -25,8 +25,11 @@ import { verifyObject } from './verification.ts';
  * entries if its blocks start at 0.
  */
 const FEW_BLOCKS = 4;
-/** The further reads, of up to 1 MiB each, that all downloads share. For the `file` store, the kernel reads ahead. */
-const SPARE_READS = 64;
+/**
+ * The further reads, of up to 1 MiB each, that all downloads share. The kernel's read-ahead ends with each block's file.
+ * A read of a file occupies a thread of the pool, which small requests need too, so those suffice for one download.
+ */
+const SPARE_READS: Readonly<Record<BlockStore['kind'], number>> = { rados: 64, file: 6, memory: 0 };
 /** The writes that an upload has in flight while few others need memory. */
 const OVERLAPPED_WRITES = 3;
 
@@ -82,7 +85,7 @@ export class ObjectData {
     this.options = options;
     this.isEncrypted = options.blockStore.cipher !== undefined;
     this.healer = new Healer(options);
-    const spareReads = new SpareReads(options.clock, options.blockStore.kind === 'rados' ? SPARE_READS : 0);
+    const spareReads = new SpareReads(options.clock, SPARE_READS[options.blockStore.kind]);
     const { healer } = this;
     const knownDamage = healer.record.known;
     this.reader = new ContentReader({ ...options, spareReads, knownDamage }, (piece) => void healer.suspect(piece));

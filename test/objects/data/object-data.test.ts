@@ -252,8 +252,8 @@ describe('a download', () => {
     expect(lengths).toEqual([5, MIB, 7]);
   });
 
-  it('has several reads in flight on RADOS', async () => {
-    start('rados', 2);
+  it.each(['rados', 'file'] as const)('has several reads in flight on a %s store', async (kind) => {
+    start(kind, 2);
     await store.writeBlock(large.blocks[0]!.generation, large.blocks[0]!.first, BLOCK);
     const buffers = new Set<ArrayBufferLike>();
     for await (const { buffer } of data.read(large, 0, BLOCK_BYTES)) buffers.add(buffer);
