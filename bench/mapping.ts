@@ -2,7 +2,8 @@
  * The time of `volume map` and `volume unmap` with the `fuse` driver, compared with another version. It needs root.
  *
  * Each version has its own cluster of one node. A round runs both commands as a shell would, once for each version, in
- * alternating order. The results are medians, after one round that fills the compile cache.
+ * alternating order. The results are medians, after one round that fills the compile cache. `volume info` shows
+ * how much of a command's time is its start.
  *
  * Arguments: `--against FOLDER`, an installed checkout, and `--rounds N` (default 21).
  */
@@ -15,11 +16,12 @@ import { figure } from './support/figures.ts';
 import { inDirectory, median } from './support/processes.ts';
 
 const MAX_RATIO = 0.5;
+const STEPS = ['map', 'unmap', 'both', 'info'] as const;
 
 interface Version {
   readonly launcher: string;
   readonly cluster: Cluster;
-  readonly rounds: { readonly map: number; readonly unmap: number; readonly both: number }[];
+  readonly rounds: Record<(typeof STEPS)[number], number>[];
 }
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
@@ -45,13 +47,14 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
         for (const version of round % 2 === 0 ? versions : versions.toReversed()) {
           const map = await timeCommand(version, 'map', 'disk', '--driver', 'fuse');
           const unmap = await timeCommand(version, 'unmap', 'disk');
-          if (round > 0) version.rounds.push({ map, unmap, both: map + unmap });
+          const info = await timeCommand(version, 'info', 'disk');
+          if (round > 0) version.rounds.push({ map, unmap, both: map + unmap, info });
         }
       }
     } finally {
       for (const { cluster } of versions) await cluster.endEverything();
     }
-    return (['map', 'unmap', 'both'] as const).map((step) => {
+    return STEPS.map((step) => {
       const [ours, peer = null] = versions.map(({ rounds }) => median(rounds.map((round) => round[step])));
       const bar = step === 'both' && peer !== null ? ({ of: 'ratio', limit: MAX_RATIO } as const) : null;
       return figure(step, ours!, peer, 'ms', bar);
