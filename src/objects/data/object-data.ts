@@ -26,8 +26,9 @@ import { verifyObject } from './verification.ts';
  */
 const FEW_BLOCKS = 4;
 /**
- * The further reads, of up to 1 MiB each, that all downloads share. The kernel's read-ahead ends with each block's file.
- * A read of a file occupies a thread of the pool, which small requests need too, so those suffice for one download.
+ * The further reads, of up to 1 MiB each, that all downloads share. Files need them too, because the kernel's
+ * read-ahead ends with each block. They get only enough for one download: each read of a file occupies a thread of the
+ * pool, which small requests also need.
  */
 const SPARE_READS: Readonly<Record<BlockStore['kind'], number>> = { rados: 64, file: 6, memory: 0 };
 /** The writes that an upload has in flight while few others need memory. */
