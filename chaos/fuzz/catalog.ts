@@ -18,6 +18,7 @@ const settings = () => import('./targets/settings.ts');
 const signOn = () => import('./targets/sign-on.ts');
 const store = () => import('./targets/store.ts');
 const tenants = () => import('./targets/tenants.ts');
+const writeLog = () => import('./targets/write-log.ts');
 
 export const TARGETS: Readonly<Record<string, Entry>> = {
   'nbd-server': ['the options and requests of an NBD client', async () => (await nbd()).fuzzServer],
@@ -28,6 +29,7 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   'map-page': ['leaves and inner pages of versions 1 to 3', async () => (await maps()).fuzzPage],
   'map-header': ['volume headers of versions 1 to 3', async () => (await maps()).fuzzHeader],
   journal: ['chains of segments, with all kinds of map records', async () => (await maps()).fuzzJournal],
+  'write-log': ['the slots of a write log, plain and encrypted', async () => (await writeLog()).fuzzSlot],
   'object-index': ['its pages, cells and journal records', async () => (await metadata()).fuzzObjectIndex],
   'object-record': ['versions with their moves, and ended shares', async () => (await metadata()).fuzzObjectRecord],
   'registry-entry': ['registry states with entries of all kinds', async () => (await registry()).fuzzEntries],
