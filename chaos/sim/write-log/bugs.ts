@@ -17,7 +17,7 @@ interface Inside extends Pick<WriteLog, keyof WriteLog> {
   readonly options: { readonly store: SlotStore };
   readonly below: VolumeBelow;
   readonly overlay: LogOverlay;
-  readonly slots: Pick<Slots, 'takeOver'> & { readonly slots: { last: number }[] };
+  readonly slots: Pick<Slots, 'takeOver' | 'salvage'> & { readonly slots: { last: number; bytes: number }[] };
   readonly appender: {
     readonly first: number;
     readonly inFlight: SentFrame[];
@@ -26,6 +26,7 @@ interface Inside extends Pick<WriteLog, keyof WriteLog> {
   };
   readonly homes: { write(block: LoggedBlock, pieces: Piece[], evenWhenFull: boolean): Outcome };
   cancel(ranges: Range[]): Outcome;
+  writeEdgesHome(range: Range): Outcome;
   cancelHomeRecords(range: Range): Outcome;
 }
 
@@ -51,25 +52,25 @@ function pagesOf({ offset, length }: Range): number {
 }
 
 export const WRITE_LOG_BUGS: readonly Bug[] = [
-  bug('no-replay', 'the control: a takeover applies no record', 2, 'no-lost-write', (log) =>
+  bug('no-replay', 'the control: a takeover applies no record', 1, 'no-lost-write', (log) =>
     changeFrames(log, () => ({ records: [] })),
   ),
-  bug('home-ends-record', 'a change over a record that is home appends no cancel', 5, 'no-lost-write', ({ overlay }) =>
+  bug('home-ends-record', 'a change over a record that is home appends no cancel', 15, 'no-lost-write', ({ overlay }) =>
     wrap(overlay, 'wentHome', (run) => (block, point) => {
       run(block, point);
       for (const page of block.pages.values()) if (page.reservations === 0) page.recorded = page.dirty;
     }),
   ),
-  bug('drain-skips-replayed', 'a log without an append of this owner counts as drained', 1, 'unwritten', (log) =>
+  bug('drain-skips-replayed', 'a log without an append of this owner counts as drained', 5, 'unwritten', (log) =>
     wrap(log, 'drain', (run) => () => (log.end === log.appender.first ? Promise.resolve() : run())),
   ),
-  bug('failed-home-drops-data', 'a failed write-home counts as done', 2, 'no-lost-write', ({ homes }) =>
+  bug('failed-home-drops-data', 'a failed write-home counts as done', 13, 'no-lost-write', ({ homes }) =>
     wrap(homes, 'write', (run) => async (...args) => {
       const error = await run(...args);
       return error?.code === 'no-space' ? error : null;
     }),
   ),
-  bug('continues-after-failed-append', 'only the writes of a failed append fail', 4, 'corrupt', (log) => {
+  bug('continues-after-failed-append', 'only the writes of a failed append fail', 39, 'corrupt', (log) => {
     wrap(log.appender, 'failed', (run) => (frame, error) => {
       if (error.code !== 'timeout' || !log.appender.inFlight.includes(frame)) return run(frame, error);
       // The slot's length is unknown, so it takes no further frame.
@@ -88,7 +89,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
       return errors.find((error) => error !== null) ?? null;
     }),
   ),
-  bug('applies-in-completion-order', 'the overlay takes frames as they complete', 1, 'no-lost-write', (log) => {
+  bug('applies-in-completion-order', 'the overlay takes frames as they complete', 2, 'no-lost-write', (log) => {
     const { appender } = log;
     const completed: SentFrame[] = [];
     wrap(appender, 'stored', (run) => (frame) => {
@@ -102,32 +103,42 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
       run(frame);
     });
   }),
-  bug('revives-void-frames', 'a replay ignores where the later epochs start', 91, 'stable-reads', (log) =>
+  bug('revives-void-frames', 'a replay ignores where the later epochs start', 1, 'stable-reads', (log) =>
     changeFrames(log, () => ({ first: Infinity })),
   ),
-  bug('reads-pass-the-lock', 'a read sees a change in place before its cancel is stored', 8, 'stable-reads', (log) =>
+  bug('reads-pass-the-lock', 'a read sees a change in place before its cancel is stored', 3, 'stable-reads', (log) =>
     wrap(log, 'isLocked', (run) => (range) => !(range instanceof VolumeIo && range.kind === IO_READ) && run(range)),
   ),
-  bug('homes-pass-the-lock', 'a write-home starts between a change and its cancel', 2, 'no-lost-write', (log) =>
+  bug('homes-pass-the-lock', 'a write-home starts between a change and its cancel', 4, 'no-lost-write', (log) =>
     wrap(log, 'isLocked', (run) => (range) => range instanceof VolumeIo && run(range)),
   ),
-  bug('failed-change-cancels-all', 'a failed change in place cancels its whole range', 9, 'no-lost-write', (log) => {
+  bug('failed-change-cancels-all', 'a failed change in place cancels its whole range', 5, 'no-lost-write', (log) => {
     log.cancelHomeRecords = (range) => log.cancel([range]);
   }),
-  bug('failed-change-cancels-nothing', 'a failed change in place appends no cancel', 30, 'stable-reads', (log) => {
+  bug('failed-change-cancels-nothing', 'a failed change in place appends no cancel', 143, 'stable-reads', (log) => {
     log.cancelHomeRecords = async () => null;
   }),
-  bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 4, 'no-lost-write', (log) => {
+  bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 23, 'no-lost-write', (log) => {
     changeFrames(log, () => ({ confirmed: 0 }));
     wrap(log, 'takeOver', (run) => () => run(0));
   }),
-  bug('trusts-unfenced-reads', 'a takeover does not check its seal after its reads', 5, 'corrupt', ({ options }) =>
+  bug('trusts-unfenced-reads', 'a takeover does not check its seal after its reads', 6, 'corrupt', ({ options }) =>
     wrap(options.store, 'sealHeader', (run) => {
       let sealed: Promise<number> | undefined;
       return () => (sealed ??= run());
     }),
   ),
-  bug('logs-when-full', 'a refusal for space does not stop logging', 2, 'full-store', (log) => {
+  bug('cancels-split-sector', 'a split sector is cancelled before it is home', 2, 'no-lost-write', (log) => {
+    log.writeEdgesHome = async () => null;
+  }),
+  bug('keeps-damaged-slots', 'a salvaged slot counts as empty', 3, 'corrupt', ({ slots }) =>
+    wrap(slots, 'salvage', (run) => async (codec) => {
+      const frames = await run(codec);
+      for (const slot of slots.slots) slot.bytes = 0;
+      return frames;
+    }),
+  ),
+  bug('logs-when-full', 'a refusal for space does not stop logging', 7, 'full-store', (log) => {
     log.storeFull = () => {};
   }),
 ];

@@ -1,11 +1,11 @@
 /** A client with several requests in flight, which overlap freely. It reuses each buffer after the response. */
-import { type ArchipelagoError, SECTOR_BYTES } from '../../../src/base/index.ts';
+import type { ArchipelagoError } from '../../../src/base/index.ts';
 import { IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../src/volume/index.ts';
 import type { WriteLog } from '../../../src/volume/write-log/write-log.ts';
 import { Violation } from '../../checkers/checker.ts';
 import type { Below } from './blocks.ts';
+import { BLOCK_CELLS, CELL_BYTES, fillCells, SECTOR_CELLS, valuesOf } from './cells.ts';
 import type { Oracle } from './oracle.ts';
-import { BLOCK_SECTORS, fillSectors, valuesOf } from './sectors.ts';
 import type { Process, World } from './world.ts';
 
 export interface Owner {
@@ -27,22 +27,24 @@ export class Guest {
   isPaused = false;
   private readonly world: World;
   private readonly oracle: Oracle;
-  private readonly sectors: number;
+  private readonly cells: number;
   private readonly depth: number;
   private readonly largeShare: number;
   private readonly readShare: number;
+  private readonly unalignedShare: number;
   /** Null while no owner has a lease: the responses of any other are discarded. */
   private owner: Owner | null = null;
   private lastValue = 0;
-  private hotSector = 0;
+  private hotCell = 0;
 
-  constructor(world: World, oracle: Oracle, sectors: number) {
+  constructor(world: World, oracle: Oracle, cells: number) {
     this.world = world;
     this.oracle = oracle;
-    this.sectors = sectors;
+    this.cells = cells;
     this.depth = world.pick([1, 4, 16, 32]);
     this.largeShare = world.pick([0.01, 0.1, 0.3]);
     this.readShare = world.pick([0.1, 0.4]);
+    this.unalignedShare = world.pick([0, 0.03, 0.2]);
   }
 
   connect(owner: Owner | null): void {
@@ -59,22 +61,21 @@ export class Guest {
     }
   }
 
-  submit(kind: IoKind, first: number, sectors: number): void {
+  submit(kind: IoKind, first: number, cells: number): void {
     const { owner, oracle, world } = this;
     if (owner === null) return;
     const io = new Request();
-    Object.assign(io, { kind, offset: first * SECTOR_BYTES, length: sectors * SECTOR_BYTES });
+    Object.assign(io, { kind, offset: first * CELL_BYTES, length: cells * CELL_BYTES });
     if (kind !== IO_ZERO) io.data = Buffer.allocUnsafe(io.length).fill(0xee);
     io.takesHoles = world.random.chance(0.5);
     const value = kind === IO_WRITE ? ++this.lastValue : 0;
-    if (kind === IO_WRITE) fillSectors(io.data, first, () => value);
-    const change = kind === IO_READ ? null : oracle.begin(first, sectors, value);
+    if (kind === IO_WRITE) fillCells(io.data, first, () => value);
+    const change = kind === IO_READ ? null : oracle.begin(first, cells, value);
     const beganAt = oracle.now();
     const mustBeInPlace = owner.process.hasSeenFull;
     let responses = 0;
     io.done = (error) => {
-      if (++responses > 1)
-        world.fail(new Violation('one-response', `the request at sector ${first} has two responses`));
+      if (++responses > 1) world.fail(new Violation('one-response', `the request at cell ${first} has two responses`));
       if (this.owner !== owner) return;
       if (change !== null) oracle.end(change, error === null);
       if (error !== null) this.errors++;
@@ -96,19 +97,25 @@ export class Guest {
     const isLarge = random.chance(this.largeShare);
     const changeKind = random.chance(isLarge ? 0.4 : 0.03) ? IO_ZERO : IO_WRITE;
     const kind = random.chance(this.readShare) ? IO_READ : changeKind;
-    const sectors = isLarge ? world.pick([17, 40, BLOCK_SECTORS, 200]) : world.pick([1, 3, 8, 8, 8, 16]);
-    if (random.chance(0.03)) this.hotSector = random.below(this.sectors);
-    const near = random.chance(0.5) ? this.hotSector + random.below(24) : random.below(this.sectors);
-    const alignment = sectors % 8 === 0 && random.chance(0.8) ? Math.min(sectors, BLOCK_SECTORS) : 1;
-    const first = Math.min(near - (near % alignment), this.sectors - sectors);
-    this.submit(kind, first, sectors);
+    const sectors = isLarge ? world.pick([17, 40, BLOCK_CELLS / SECTOR_CELLS, 200]) : world.pick([1, 3, 8, 8, 8, 16]);
+    let cells = sectors * SECTOR_CELLS;
+    if (random.chance(0.03)) this.hotCell = random.below(this.cells);
+    const near = random.chance(0.5) ? this.hotCell + random.below(24 * SECTOR_CELLS) : random.below(this.cells);
+    const alignment = sectors % 8 === 0 && random.chance(0.8) ? Math.min(cells, BLOCK_CELLS) : SECTOR_CELLS;
+    let first = Math.min(near - (near % alignment), this.cells - cells);
+    if (random.chance(this.unalignedShare)) {
+      const splitsFirst = random.chance(0.5);
+      if (splitsFirst) first++;
+      cells -= splitsFirst && sectors > 1 ? world.pick([1, 2]) : 1;
+    }
+    this.submit(kind, first, cells);
     // A second reader watches changes while their outcome is open.
     if (kind !== IO_READ && random.chance(isLarge ? 0.6 : 0.05))
-      world.scheduler.in(3 * random.unit(), () => this.isPaused || this.submit(IO_READ, first, sectors));
+      world.scheduler.in(3 * random.unit(), () => this.isPaused || this.submit(IO_READ, first, cells));
   }
 
   private checkRead({ offset, data, hole }: VolumeIo, beganAt: number): void {
-    const first = offset / SECTOR_BYTES;
+    const first = offset / CELL_BYTES;
     try {
       this.oracle.checkRead('a read', first, valuesOf(hole ? data.fill(0) : data, first), beganAt);
     } catch (error) {

@@ -1,5 +1,5 @@
 /**
- * Checks each sector's reads against its changes, from what the clients see alone. Changes of a sector take effect in
+ * Checks each cell's reads against its changes, from what the clients see alone. Changes of a cell take effect in
  * the order of their submission. One that fails or loses its owner may have no effect, but the first read after its end
  * decides that for good.
  *
@@ -19,7 +19,7 @@ export interface Change {
   /** 0 for a zeroing. */
   readonly value: number;
   readonly first: number;
-  readonly sectors: number;
+  readonly cells: number;
   endedAt: number;
 }
 
@@ -34,17 +34,17 @@ export class Oracle {
   private readonly open = new Set<Change>();
   private time = 0;
 
-  constructor(sectors: number) {
-    const change = { value: 0, first: 0, sectors, endedAt: 0 };
-    this.histories = Array.from({ length: sectors }, () => [{ change, ruledOutAt: Infinity, checker: '' }]);
+  constructor(cells: number) {
+    const change = { value: 0, first: 0, cells, endedAt: 0 };
+    this.histories = Array.from({ length: cells }, () => [{ change, ruledOutAt: Infinity, checker: '' }]);
   }
 
   now(): number {
     return ++this.time;
   }
 
-  begin(first: number, sectors: number, value: number): Change {
-    const change = { value, first, sectors, endedAt: Infinity };
+  begin(first: number, cells: number, value: number): Change {
+    const change = { value, first, cells, endedAt: Infinity };
     for (const history of this.historiesOf(change)) history.push({ change, ruledOutAt: Infinity, checker: '' });
     this.open.add(change);
     return change;
@@ -82,12 +82,23 @@ export class Oracle {
       if (isFound) continue;
       const checker = history.findLast((each) => each.change.value === value)?.checker ?? 'possible-values';
       const possible = history.filter((each) => each.ruledOutAt > beganAt).map((each) => each.change.value);
-      throw new Violation(checker, `${what} has ${value} in sector ${first + position}, not one of ${possible}`);
+      throw new Violation(checker, `${what} has ${value} in cell ${first + position}, not one of ${possible}`);
     }
   }
 
-  private historiesOf({ first, sectors }: Change): Candidate[][] {
-    return this.histories.slice(first, first + sectors);
+  /** After an accepted loss, each cell may have any value that it ever had. It must then keep that one. */
+  restartFrom(values: Int32Array): void {
+    for (const [cell, value] of values.entries()) {
+      if (!this.histories[cell]!.some(({ change }) => change.value === value))
+        throw new Violation('possible-values', `a salvaged volume has ${value} in cell ${cell}`);
+      for (const candidate of this.histories[cell]!) this.ruleOut(candidate, 'stable-reads');
+      const change = { value, first: cell, cells: 1, endedAt: this.time };
+      this.histories[cell]!.push({ change, ruledOutAt: Infinity, checker: '' });
+    }
+  }
+
+  private historiesOf({ first, cells }: Change): Candidate[][] {
+    return this.histories.slice(first, first + cells);
   }
 
   private ruleOut(candidate: Candidate, checker: string): void {

@@ -9,7 +9,7 @@
  * | `full-store` | A write is logged after the store has refused an append or a write-home |
  * | `bounded` | The overlay exceeds its limit by more than a write, or the slots exceed what their frames need |
  * | `unwritten` | The volume below is unchanged after a drain, although a change was acknowledged |
- * | `corrupt` | A takeover refuses an undamaged log |
+ * | `corrupt` | A takeover refuses an undamaged log, or one that was drained and trimmed after an accepted loss |
  * | `liveness` | The run stalls, or a request fails or the log stays in use after the last fault |
  */
 import { ArchipelagoError, BufferPool } from '../../../src/base/index.ts';
@@ -21,9 +21,9 @@ import { isEncryptedSeed, SIM_KEY } from '../encryption.ts';
 import { type Report, Stuck } from '../scenario.ts';
 import { eachTurn } from '../turns.ts';
 import { Below, Blocks } from './blocks.ts';
+import { BLOCK_BYTES, BLOCK_CELLS } from './cells.ts';
 import { Guest, type Owner } from './guest.ts';
 import { Oracle } from './oracle.ts';
-import { BLOCK_BYTES, BLOCK_SECTORS } from './sectors.ts';
 import { SlotObjects } from './slot-objects.ts';
 import { Process, World } from './world.ts';
 
@@ -199,16 +199,45 @@ export class WriteLogSimulation {
       this.world.errorRate = 0;
       await this.takeOver(this.slots.damage(this.epoch));
     },
+    /** Like `volume accept`: the registry forgets the log's end, and the owner empties what is left of the log. */
+    acceptLoss: async () => {
+      const { world, blocks } = this;
+      if (this.slots.count === 0) return;
+      for (const process of this.processes.splice(0)) process.isDead = true;
+      world.errorRate = 0;
+      blocks.broken.clear();
+      this.guest.connect(null);
+      for (let count = world.pick([1, 1, 3]); count > 0; count--) this.slots.damage(this.epoch);
+      const { log, process } = this.startOwner();
+      const { damage } = await log.takeOver(0, true);
+      world.count(damage === null ? 'unnoticedLosses' : 'salvagedLogs');
+      await log.drain();
+      await log.trimmed();
+      process.isDead = true;
+      blocks.fenceAll(this.epoch);
+      this.oracle.restartFrom(blocks.values);
+      this.recordedEnd = log.end;
+      await this.takeOver();
+    },
     fill: async () => {
       const isFull = this.slots.isFull || this.blocks.isFull;
       this.setFull(!isFull && this.world.random.chance(0.6), !isFull && this.world.random.chance(0.6));
     },
     breakBlock: async () => {
       if (this.blocks.broken.size > 0) this.blocks.broken.clear();
-      else this.blocks.broken.add(this.world.random.below(this.blocks.values.length / BLOCK_SECTORS));
+      else this.blocks.broken.add(this.world.random.below(this.blocks.values.length / BLOCK_CELLS));
     },
     changeLimit: async () => {
       this.limitBytes = this.world.pick([0, ...LIMITS]);
+      this.setLimit(this.limitBytes);
+    },
+    /** The node's budget changes while writes wait for memory. */
+    varyLimit: async () => {
+      for (let count = 0; count < 6; count++) {
+        this.world.count('limitChanges');
+        this.setLimit(this.world.pick([0, 4 * KIB, ...LIMITS]));
+        await this.work(8);
+      }
       this.setLimit(this.limitBytes);
     },
     /** A drain while the guest continues, as when the log is disabled. */
@@ -318,8 +347,8 @@ export class WriteLogSimulation {
 
   /** Each block has its own read, so that a missing object hides no other. */
   private readAll(): void {
-    for (let first = 0; first < this.blocks.values.length; first += BLOCK_SECTORS)
-      this.guest.submit(IO_READ, first, BLOCK_SECTORS);
+    for (let first = 0; first < this.blocks.values.length; first += BLOCK_CELLS)
+      this.guest.submit(IO_READ, first, BLOCK_CELLS);
   }
 
   private startOwner(): Owner {
@@ -343,8 +372,20 @@ export class WriteLogSimulation {
       },
       sizes: SIZES,
     });
+    markSplits(log, below);
     this.plant(log);
     this.processes.push(process);
     return { process, below, log };
   }
+}
+
+function markSplits(log: WriteLog, below: Below): void {
+  const homes = log['homes'];
+  const writeLocked = homes.writeLocked.bind(homes);
+  homes.writeLocked = (range) => {
+    below.isSplitting = true;
+    const written = writeLocked(range);
+    below.isSplitting = false;
+    return written;
+  };
 }

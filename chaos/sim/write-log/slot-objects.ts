@@ -67,19 +67,26 @@ export class SlotObjects {
     };
   }
 
-  /** Removes a slot or its last frames, while no owner runs. Returns the function that restores it. */
+  /** Removes a slot or its last frames, or flips a bit, while no owner runs. Returns the function that restores it. */
   damage(lastEpoch: number): () => void {
     this.lostUpTo = lastEpoch;
     const slot = this.world.random.below(this.count);
-    const object = this.objectOf(slot);
+    const object = this.objects.get(slot);
+    if (object === undefined) return () => {};
     const { chunks } = object;
     if (this.world.random.chance(0.2)) this.objects.delete(slot);
+    else if (chunks.length > 0 && this.world.random.chance(0.25)) object.chunks = [this.flipBit(Buffer.concat(chunks))];
     else object.chunks = chunks.slice(0, this.world.random.below(chunks.length + 1) >> 1);
     const damaged = object.chunks;
     return () => {
       if (object.chunks === damaged) object.chunks = chunks;
       this.objects.set(slot, object);
     };
+  }
+
+  private flipBit(bytes: Uint8Array): Uint8Array {
+    bytes[this.world.random.below(bytes.byteLength)]! ^= 0x10;
+    return bytes;
   }
 
   private write(object: SlotObject, position: number, bytes: Uint8Array, evenWhenFull: boolean): void {
