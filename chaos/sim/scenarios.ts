@@ -7,6 +7,7 @@ import { MODEL_BACKUPS, MODEL_RETENTION } from './model/backups/scenario.ts';
 import { MODEL_IDLE } from './model/idle.ts';
 import { MODEL_KEYS } from './model/keys.ts';
 import { MODEL_LIMITS } from './model/limits.ts';
+import { MODEL_LOGGED } from './model/logged.ts';
 import { MODEL_PROTECTION } from './model/protection.ts';
 import { MODEL } from './model/scenario.ts';
 import { MODEL_STALLS } from './model/stalls.ts';
@@ -14,6 +15,7 @@ import { MODEL_STANDBY } from './model/standby/scenario.ts';
 import { MULTIPART } from './multipart/scenario.ts';
 import { OWNERSHIP_AGED } from './ownership/aged.ts';
 import { OWNERSHIP_CACHED } from './ownership/cached.ts';
+import { OWNERSHIP_LOGGED } from './ownership/logged.ts';
 import { LOST_MAJORITY } from './ownership/lost-majority.ts';
 import { OWNERSHIP } from './ownership/scenario.ts';
 import { PIECES } from './pieces/scenario.ts';
@@ -21,6 +23,7 @@ import { RAFT } from './raft/scenario.ts';
 import type { Scenario } from './scenario.ts';
 import { TABLE } from './table/scenario.ts';
 import { VOLUME_AGED } from './volume/aged.ts';
+import { VOLUME_LOGGED } from './volume/logged.ts';
 import { VOLUME } from './volume/scenario.ts';
 import { WRITE_LOG } from './write-log/scenario.ts';
 import { WRITERS } from './writers/scenario.ts';
@@ -51,6 +54,9 @@ export const SCENARIOS: readonly Scenario[] = [
   MODEL_STANDBY,
   WRITERS,
   WRITE_LOG,
+  VOLUME_LOGGED,
+  OWNERSHIP_LOGGED,
+  MODEL_LOGGED,
 ];
 
 export function scenarioOf(name: string): Scenario {

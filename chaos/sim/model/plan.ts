@@ -117,6 +117,7 @@ export async function execute(plan: Plan): Promise<Execution> {
     await checkBackgroundWork(run);
     checkRegistry(run);
     if (plan.isAged) Object.assign(run.counts, maps.counts);
+    Object.assign(run.counts, cluster.logBudgets?.counts);
     return { run, error: null };
   } catch (error) {
     return { run, error: error as Error };

@@ -6,10 +6,12 @@
  * an epoch below that of the last fence, as RADOS does. 'copy' replaces the object with a copy, while a process that
  * has the old file open keeps using it.
  *
- * An exact disk, like RADOS, applies each change atomically and loses no acknowledged write.
+ * An exact disk, like RADOS, applies each change atomically and loses no acknowledged write. With slots for
+ * write logs, it also rejects the records and headers of a superseded owner, on which a write-home relies.
  */
 import type { Prng, VolumeId } from '../../../src/base/index.ts';
 import type { SimFile } from './file.ts';
+import type { StoredSlots } from './slots.ts';
 import type { SimVolumeStore } from './volume-store.ts';
 
 export interface SimLog {
@@ -37,20 +39,26 @@ export class SimDisk {
   readonly replaced = new Map<string, SimFile>();
   readonly fence: Fence;
   readonly isExact: boolean;
+  /** Null if the disk has no write logs. */
+  readonly slots: Map<VolumeId, StoredSlots> | null;
   /** Rejects operations that need more space. */
   isFull = false;
+  /** It stays the same on an exact disk. */
   boot = 1;
+  powerFailures = 0;
   /** The number of completed operations of all stores. */
   operations = 0;
   readonly counts = { ambiguousAppends: 0 };
 
-  constructor(fence: Fence = 'copy', isExact = false) {
+  constructor(fence: Fence = 'copy', isExact = false, hasSlots = false) {
     this.fence = fence;
     this.isExact = isExact;
+    this.slots = hasSlots ? new Map() : null;
   }
 
   /** Fails the power. The processes must already be dead. */
   losePower(prng: Prng): void {
+    this.powerFailures++;
     if (this.isExact) return;
     this.boot++;
     for (const [name, former] of this.replaced) {

@@ -20,7 +20,7 @@ export function simulateFullStore(
   options: SimulationOptions,
   { fence, isExact }: FullStore,
 ): { world: VolumeSimulation; counts: { refusals: number; waits: number } } {
-  const disk = new SimDisk(fence, isExact);
+  const disk = new SimDisk(fence, isExact, options.logging !== undefined);
   const counts = { refusals: 0, waits: 0 };
   const ground: StorageBackend = {
     get boot() {
@@ -28,6 +28,9 @@ export function simulateFullStore(
     },
     get operations() {
       return disk.operations;
+    },
+    get isFull() {
+      return disk.isFull;
     },
     counts: disk.counts,
     losesWrites: false,

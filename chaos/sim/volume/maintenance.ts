@@ -1,7 +1,9 @@
 /** Operations on whole volumes, mirroring `src/volume/operations.ts`: snapshots, handovers, removals and releases. */
 
-import type { Generation } from '../../../src/base/index.ts';
+import type { ArchipelagoError, Generation } from '../../../src/base/index.ts';
 import type { ObjectName } from '../../../src/blocker/index.ts';
+import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
+import { drainForSnapshot } from '../../../src/volume/snapshots/snapshot.ts';
 import { ReferenceDisk } from './reference-disk.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES } from './setting.ts';
 import type { VolumeSimulation } from './simulation.ts';
@@ -24,10 +26,12 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
   const end = sim.begin('snapshot');
   let reserved: Generation | null = null;
   try {
+    if (served.writeLog !== null) await drainForSnapshot(served.writeLog);
     await map.shortenJournal();
     if (life !== sim.life) return;
     reserved = sim.registry.reserve(volume.id);
     const generation = reserved;
+    if (served.writeLog !== null) await served.writeLog.suspend();
     await served.stopAdmitting();
     const possibleValues = volume.reference.beginSnapshot(sim.geometry.usedSectors());
     const point = await map.createSnapshotPoint(generation).finally(() => {
@@ -42,11 +46,16 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
     if (sim.snapshots.length > MAX_SNAPSHOTS) dropSnapshot(sim, sim.prng.below(MAX_SNAPSHOTS));
   } catch (error) {
     if (life === sim.life && reserved !== null) sim.registry.cancel(volume.id, reserved);
-    sim.expected(error, life);
+    sim.expected(causeOf(served, error), life);
   } finally {
     end();
     if (life === sim.life) volume.maintained = false;
   }
+}
+
+/** A write log that has stopped cannot drain. The operation then fails so that the next owner repeats it. */
+function causeOf({ writeLog, map }: ServedVolume, error: unknown): unknown {
+  return writeLog !== null && (error as ArchipelagoError).code === 'stale-epoch' ? (map.failed ?? error) : error;
 }
 
 /** Mirrors the truncation of a shrink, after which the volume grows again at once. */
@@ -56,6 +65,7 @@ export async function truncate(sim: VolumeSimulation, volume: Disk): Promise<voi
   if (!served?.admits || volume.maintained) return;
   const dropped = geometry.usedBlocks.slice(sim.prng.below(geometry.usedBlocks.length));
   volume.maintained = true;
+  if (served.writeLog !== null) await served.writeLog.suspend();
   await served.stopAdmitting();
   if (life !== sim.life) return;
   const changes = dropped.map((block) =>
@@ -63,11 +73,12 @@ export async function truncate(sim: VolumeSimulation, volume: Disk): Promise<voi
   );
   let isDone = false;
   try {
+    served.writeLog?.expectDrained();
     await served.dropBlocksFrom(dropped[0]!);
     isDone = true;
     sim.truncations++;
   } catch (error) {
-    sim.expected(error, life);
+    sim.expected(causeOf(served, error), life);
   }
   if (life !== sim.life) return;
   for (const change of changes) reference.endChange(change, isDone, false);
@@ -84,6 +95,7 @@ export async function handOver(sim: VolumeSimulation, volume: Disk): Promise<voi
   volume.maintained = true;
   let letGo: (() => void) | undefined;
   try {
+    if (served.writeLog !== null) await served.writeLog.suspend();
     await map.checkpoint();
     await served.stopAdmitting();
     await map.drain();
@@ -113,6 +125,7 @@ export async function handOver(sim: VolumeSimulation, volume: Disk): Promise<voi
       takeover.store.adoptUnsynced(unsynced, letGo);
       await sim.serve(volume, epoch, takeover, naming);
     } finally {
+      if (served.writeLog !== null) await served.revoke(() => undefined);
       // Guests switch to the new owner before the old map closes.
       await map.close();
     }
@@ -140,10 +153,12 @@ export async function remove(sim: VolumeSimulation, volume: Disk): Promise<void>
   volume.maintained = true;
   const end = sim.begin('remove');
   try {
+    if (served.writeLog !== null) await served.writeLog.suspend();
     await served.stopAdmitting();
     if (life !== sim.life) return;
     sim.registry.remove(volume.id);
     sim.volumes.splice(sim.volumes.indexOf(volume), 1);
+    if (served.writeLog !== null) await served.revoke(() => undefined);
     served.forgetBlocks();
     await map.drain();
   } catch (error) {
@@ -172,9 +187,11 @@ function dropSnapshot(sim: VolumeSimulation, place: number): void {
 export async function release(sim: VolumeSimulation, volume: Disk): Promise<void> {
   const { served, map } = volume;
   if (!served || !map) return;
+  if (served.writeLog !== null) await served.writeLog.suspend();
   await served.stopAdmitting();
   await map.checkpoint();
   await map.drain();
+  if (served.writeLog !== null) await served.revoke(() => undefined);
   served.forgetBlocks();
   await map.close();
   sim.registry.release(volume.id);

@@ -66,7 +66,7 @@ export class SimObject implements WritableBlockObject {
       const file = make();
       for (const { offset, bytes } of ranges) this.store.landPartly(file, offset, bytes);
     };
-    return this.writer().submit(waiter, 'change', land, part, () => true);
+    return this.writer().submit(waiter, 'change', land, part, () => !this.isForced);
   }
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
@@ -77,7 +77,7 @@ export class SimObject implements WritableBlockObject {
       'write',
       land,
       part,
-      () => offset + data.byteLength > (this.file()?.length ?? 0),
+      () => !this.isForced && offset + data.byteLength > (this.file()?.length ?? 0),
     );
   }
 
@@ -177,6 +177,10 @@ export class SimObject implements WritableBlockObject {
       if (changes) this.changed();
       return null;
     };
+  }
+
+  private get isForced(): boolean {
+    return this.volume?.forced.has(this.index) === true;
   }
 
   private get guards(): boolean {

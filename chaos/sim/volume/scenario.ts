@@ -61,7 +61,7 @@ export function runOnSimulatedStore(seed: number, options: Partial<SimulationOpt
 
 /** Runs on an intermittently full store, alternating between the semantics of the two drivers. */
 async function runFull(seed: number, options: Partial<SimulationOptions>): Promise<Report> {
-  const isExact = seed % (2 * FULL_EVERY) === 0;
+  const isExact = seed % (2 * FULL_EVERY) === 0 || options.logging !== undefined;
   const { world, counts } = simulateFullStore(
     { ...drawOptions(seed), ...options },
     { fence: isExact ? 'guard' : 'copy', isExact },
@@ -100,6 +100,15 @@ async function runAndReport(world: VolumeSimulation): Promise<Report> {
       handovers,
       acknowledgedWrites,
     },
-    counts: { deaths, powerFailures, ...cutShort, snapshotsTaken, collected, merges, ...aging },
+    counts: {
+      deaths,
+      powerFailures,
+      ...cutShort,
+      snapshotsTaken,
+      collected,
+      merges,
+      ...aging,
+      ...world.logBudgets?.counts,
+    },
   };
 }

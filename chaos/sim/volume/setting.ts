@@ -7,7 +7,9 @@ import type { OpenMap } from '../../../src/mapper/index.ts';
 import { VolumeIo } from '../../../src/volume/device.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
+import type { LogBudget } from '../../../src/volume/write-log/budget.ts';
 import { smallReadAheadBudget } from '../aging.ts';
+import type { Logging } from '../logging.ts';
 import { ManualClock } from '../manual-clock.ts';
 import type { Geometry } from './geometry.ts';
 import type { ReferenceDisk } from './reference-disk.ts';
@@ -50,6 +52,7 @@ export interface StorageBackend {
   readonly losesWrites: boolean;
   /** True once a file system sync counts as failed, as it does if its process died before it had a result. */
   readonly hasFailedSync?: boolean;
+  readonly isFull?: boolean;
   open(seed: number): SteppedStore;
   hasHeader(volume: VolumeId): boolean;
   /** Writes back a random subset. Returns true if the page cache has dropped data whose write-back failed. */
@@ -84,6 +87,8 @@ export interface SimulationOptions {
   readonly hooks?: Hooks;
   readonly geometry?: Geometry;
   readonly aging?: Aging;
+  /** With it, the store is like RADOS, and volumes have write logs. */
+  readonly logging?: Logging;
   /** The first volume starts from a map with placed entries, not from an empty one. */
   readonly isPlaced?: boolean;
   readonly isEncrypted?: boolean;
@@ -165,6 +170,7 @@ export class Process {
   private readonly leaseClock = new ManualClock();
   readonly lease = new Lease(this.leaseClock);
   readonly readAheadBudget = smallReadAheadBudget(this.clock);
+  logBudget: LogBudget | undefined;
 
   constructor(store: SteppedStore) {
     this.store = store;

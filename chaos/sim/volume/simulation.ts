@@ -16,6 +16,7 @@ import { SECTOR_BYTES, sectorId } from '../../checkers/never-torn-nor-foreign.ts
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
 import { checkSnapshotSector } from '../../checkers/snapshots-never-change.ts';
 import { AgingWatch, withSomeSources } from '../aging.ts';
+import { LogBudgets } from '../logging.ts';
 import { Stuck } from '../scenario.ts';
 import { nextTurn } from '../turns.ts';
 import { AgedGuests } from './aged-guests.ts';
@@ -39,6 +40,7 @@ import {
   type StorageBackend,
 } from './setting.ts';
 import { encryptedBackend, simulatedBackend } from './store.ts';
+import { watchWriteHomes } from './write-homes.ts';
 
 const MAX_ABORTED_TAKEOVER_STEPS = 200;
 const MAX_MERGE_TURNS = 150;
@@ -76,6 +78,7 @@ export class VolumeSimulation {
   readonly options: SimulationOptions;
   readonly geometry: Geometry;
   readonly agingWatch = new AgingWatch();
+  readonly logBudgets: LogBudgets | undefined;
   private readonly agedGuests: AgedGuests | null;
   /** Owners that were paused while their volumes were taken over. */
   private stale: Process[] = [];
@@ -117,7 +120,8 @@ export class VolumeSimulation {
     this.agedGuests = options.aging ? new AgedGuests(this, options.aging.ordinaryIos) : null;
     this.prng = new Prng(options.seed);
     const fence = this.prng.chance(0.5) ? 'guard' : 'copy';
-    const ground = options.ground ?? simulatedBackend(fence);
+    const ground = options.ground ?? simulatedBackend(fence, options.logging !== undefined);
+    this.logBudgets = options.logging && new LogBudgets(options.logging);
     this.disk = options.isEncrypted ? encryptedBackend(ground) : ground;
     this.process = new Process(this.disk.open(this.prng.next32()));
   }
@@ -378,7 +382,7 @@ export class VolumeSimulation {
     // An owner that served the volume after the loss has already loaded the surviving state.
     const isReloaded = lostUnder > 0 && lostUnder >= volume.servedUnder;
     const bootId = `boot ${this.disk.boot}`;
-    const { store: blockStore, cache, life } = this;
+    const { store: blockStore, cache, life, process } = this;
     const map = await openTaken(OpenMap.open, {
       blockStore,
       takeover,
@@ -393,6 +397,7 @@ export class VolumeSimulation {
     // Taken over meanwhile.
     if (life !== this.life) return;
     this.options.hooks?.map?.(map);
+    process.logBudget ??= this.logBudgets?.create(process.clock, () => this.disk.isFull === true);
     const served = new ServedVolume({
       blockStore,
       pages: map.pages,
@@ -402,8 +407,14 @@ export class VolumeSimulation {
       mergePolicy: this.mergePolicy,
       readAheadBudget: this.options.aging && this.process.readAheadBudget,
       fencing: { clock: this.process.clock, log: silentLog },
+      logging: { budget: process.logBudget, clock: process.clock, log: silentLog },
     });
     this.guardBackgroundWork(served);
+    if (served.writeLog !== null) {
+      watchWriteHomes(served, served.writeLog, (violation) => this.guard(Promise.reject(violation)));
+      await this.replayWrites(served);
+      if (life !== this.life) return;
+    }
     served.merger?.examineWholeMap();
     this.agingWatch.watch(served);
     this.options.hooks?.served?.(served);
@@ -412,6 +423,18 @@ export class VolumeSimulation {
     volume.servedUnder = epoch;
     if (isReloaded) volume.reference.reopened();
     this.everServed.push(served);
+  }
+
+  /** Mirrors `Volume.open`. The simulated registry records no end of the log. */
+  private async replayWrites(served: ServedVolume): Promise<void> {
+    await served.stopAdmitting();
+    try {
+      await served.writeLog?.takeOver({ segment: 0, length: 0 });
+    } catch (error) {
+      await served.revoke(() => undefined);
+      throw error;
+    }
+    served.resumeAdmitting();
   }
 
   /**

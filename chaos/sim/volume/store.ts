@@ -263,7 +263,12 @@ export class SimStore implements SteppedStore {
   }
 
   removeLog(volume: VolumeId): Promise<void> {
-    return this.promise(() => void this.disk.logs.delete(volume));
+    const { logs, slots } = this.disk;
+    return this.promise(() => {
+      logs.delete(volume);
+      slots?.get(volume)?.objects.clear();
+      slots?.delete(volume);
+    });
   }
 
   objectExists({ generation, index }: ObjectName): Promise<boolean> {
@@ -287,8 +292,8 @@ export function encryptedBackend(backend: StorageBackend): StorageBackend {
   return overriding(backend, { open: (seed) => encryptInPlace(backend.open(seed)) });
 }
 
-export function simulatedBackend(fence: Fence): StorageBackend {
-  const disk = new SimDisk(fence);
+export function simulatedBackend(fence: Fence, hasSlots = false): StorageBackend {
+  const disk = hasSlots ? new SimDisk('guard', true, true) : new SimDisk(fence);
   return {
     get boot() {
       return disk.boot;

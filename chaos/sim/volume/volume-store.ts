@@ -3,6 +3,7 @@ import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '..
 import { storeClosed, superseded } from '../../../src/blocker/errors.ts';
 import type {
   ObjectName,
+  SlotStore,
   StoreWaiter,
   UnsyncedWatch,
   VolumeStore,
@@ -12,6 +13,7 @@ import { type SimLog, settleLog } from './disk.ts';
 import { SimFile } from './file.ts';
 import { SimObject } from './object.ts';
 import { NOTHING, type OperationKind } from './operation.ts';
+import { SimSlots } from './slots.ts';
 import type { SimStore } from './store.ts';
 
 const writtenPages = new WeakMap<SimFile, Uint8Array>();
@@ -20,6 +22,9 @@ export class SimVolumeStore implements VolumeStore {
   readonly volume: VolumeId;
   readonly epoch: Epoch;
   readonly store: SimStore;
+  readonly slots?: SlotStore;
+  /** The block indexes whose changes a full disk accepts. */
+  readonly forced = new Set<number>();
   readonly dirtyObjects = new Map<string, ObjectName>();
   private readonly dirtyPages = new Set<string>();
   private readonly log: SimLog;
@@ -40,6 +45,15 @@ export class SimVolumeStore implements VolumeStore {
     this.epoch = epoch;
     this.log = log;
     this.logs = logs;
+    const { slots } = store.disk;
+    if (slots === null) return;
+    if (!slots.has(volume)) slots.set(volume, { count: 0, objects: new Map() });
+    this.slots = new SimSlots(this, slots.get(volume)!);
+  }
+
+  forceChanges(index: number, work: () => Promise<void>): Promise<void> {
+    this.forced.add(index);
+    return work().finally(() => this.forced.delete(index));
   }
 
   object(generation: Generation, index: number): WritableBlockObject {
@@ -59,6 +73,10 @@ export class SimVolumeStore implements VolumeStore {
   get isSuperseded(): boolean {
     for (const epoch of this.logs.keys()) if (epoch > this.epoch) return true;
     return false;
+  }
+
+  private get isLogFenced(): boolean {
+    return this.slots !== undefined && this.isSuperseded;
   }
 
   get supersededError(): ArchipelagoError {
@@ -132,6 +150,7 @@ export class SimVolumeStore implements VolumeStore {
       return found;
     };
     const land = () => {
+      if (this.isLogFenced) return this.supersededError;
       file().write(position, bytes);
       const { faults, prng, disk } = this.store;
       if (!faults.ambiguousAppend || !prng.chance(faults.ambiguousAppend)) return null;
@@ -180,6 +199,7 @@ export class SimVolumeStore implements VolumeStore {
       if (this.store.prng.chance(0.5)) land();
     };
     return this.promise(() => {
+      if (this.isLogFenced) throw this.supersededError;
       const error = this.store.fault('change');
       if (error?.code === 'io-error') {
         die();

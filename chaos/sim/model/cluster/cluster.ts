@@ -2,6 +2,7 @@
 import { Prng } from '../../../../src/base/index.ts';
 import { type BackupParts, type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
 import type { NodeMethods } from '../../../../src/cluster/protocol.ts';
+import { LogBudgets } from '../../logging.ts';
 import type { Settings } from './config.ts';
 import { Node } from './node.ts';
 import { RegistryLog } from './registry-log.ts';
@@ -23,6 +24,7 @@ export class Cluster {
   readonly settings: Settings;
   readonly time: Time;
   readonly faults: FaultyStore;
+  readonly logBudgets: LogBudgets | undefined;
   readonly log = new RegistryLog();
   /** The running nodes. */
   readonly nodes = new Map<string, Node>();
@@ -39,7 +41,8 @@ export class Cluster {
   /** Clusters that run at the same time share `time`. */
   constructor(settings: Settings, time = new Time()) {
     this.time = time;
-    this.faults = new FaultyStore(settings.isEncrypted);
+    this.faults = new FaultyStore(settings.isEncrypted, settings.logging);
+    this.logBudgets = settings.logging && new LogBudgets(settings.logging);
     this.settings = settings;
     this.lags = settings.lagSeed === undefined ? null : new Prng(settings.lagSeed);
   }
@@ -66,6 +69,8 @@ export class Cluster {
 
   async start(name: string): Promise<void> {
     const node = new Node(this, name);
+    const { logBudget } = node.data.services;
+    if (logBudget !== null) this.logBudgets?.adopt(logBudget);
     this.onNode(node);
     for (const other of this.nodes.values()) {
       const [there, back] = [node.data.linkTo(other.name), other.data.linkTo(name)];

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { type NodeConfig, parseConfig } from '../../../../src/daemon/config.ts';
 import { LATEST_LEVEL, versionOf } from '../../../../src/registry/levels.ts';
+import type { Logging } from '../../logging.ts';
 
 export const VERSION = versionOf(LATEST_LEVEL);
 
@@ -16,6 +17,8 @@ export interface Settings {
   readonly leaseMs?: number;
   /** Enables more cells in each block, merges and tiny leaves. */
   readonly isAged?: boolean;
+  /** With it, volumes have write logs. */
+  readonly logging?: Logging;
   readonly isEncrypted?: boolean;
   readonly clusterId?: string;
 }

@@ -31,6 +31,8 @@ export interface DataProcessOptions {
   readonly inbox: Delivery;
   readonly clock: Clock;
   readonly registry: Registry;
+  /** Without it, the data services act as at the lowest feature level. */
+  readonly usesLevel: boolean;
   readonly control: Handlers<ControlMethods>;
 }
 
@@ -44,7 +46,7 @@ export class DataProcess {
   private readonly links = new Map<string, SimLink>();
   private isRunning = true;
 
-  constructor({ config, openStore, inbox, clock, registry, control }: DataProcessOptions) {
+  constructor({ config, openStore, inbox, clock, registry, usesLevel, control }: DataProcessOptions) {
     this.clock = clock;
     this.services = createDataServices({
       config,
@@ -52,6 +54,7 @@ export class DataProcess {
       request: (method, parameters) => channel.request(method, parameters),
       launchIndex: async () => embedIndex({ store: openStore(), clock, log: silentLog }),
       livenessEpoch: () => notices.livenessEpoch,
+      ...(usesLevel && { level: () => notices.level }),
       takeovers: new Turns(),
       bootId: 'boot',
       hostBootId: 'boot',

@@ -76,7 +76,8 @@ export class Node {
       registerClients() {},
       placeElsewhere: ({ id }: { id: VolumeId }) => this.services.substitutes.place(id),
     };
-    this.data = new DataProcess({ config, openStore, inbox: this.dataInbox, clock, registry, control });
+    const usesLevel = cluster.settings.logging !== undefined;
+    this.data = new DataProcess({ config, openStore, inbox: this.dataInbox, clock, registry, usesLevel, control });
     this.gateway = new Gateway({
       config,
       store: openStore(),

@@ -7,6 +7,7 @@ import { refuse } from '../../../../src/blocker/errors.ts';
 import { encryptStore, type NodeStore, openMemoryStore, type VolumeStore } from '../../../../src/blocker/index.ts';
 import { ObjectCache } from '../../../../src/blocker/object-cache.ts';
 import { SIM_KEY } from '../../encryption.ts';
+import { type Logging, logSpaceOf } from '../../logging.ts';
 
 const CACHE_BYTES = 1 << 20;
 
@@ -34,8 +35,9 @@ export class FaultyStore {
   slowJournal: { readonly volume: VolumeId; readonly epoch: Epoch; readonly appends: (() => void)[] } | null = null;
   private readonly caches: ObjectCache[] = [];
 
-  constructor(isEncrypted = false) {
+  constructor(isEncrypted = false, logging?: Logging) {
     const { store } = this;
+    if (logging) store.measureLogSpace = async () => logSpaceOf(logging, this.fullFor !== null);
     const [takeOver, writeBlock] = [store.takeOver.bind(store), store.writeBlock.bind(store)];
     store.takeOver = async (...parameters) => {
       const takeover = await takeOver(...parameters);
@@ -84,16 +86,27 @@ export class FaultyStore {
       log.appendJournal.bind(log),
       log.writePage.bind(log),
     ];
+    const forced = new Set<number>();
+    log.forceChanges = (index, work) => {
+      forced.add(index);
+      return work().finally(() => forced.delete(index));
+    };
+    const slots = log.slots!;
+    const writeSlot = slots.write.bind(slots);
+    slots.write = (slot, position, bytes, evenWhenFull) =>
+      this.fullFor === 'everything' && !evenWhenFull
+        ? Promise.reject(noSpace())
+        : writeSlot(slot, position, bytes, evenWhenFull);
     log.object = (...name) => {
       const block = object(...name);
+      const hasSpace = () => this.fullFor === null || forced.has(block.index);
       for (const method of ['create', 'write'] as const) {
         const write = block[method].bind(block);
         block[method] = (offset, data, waiter) =>
-          this.fullFor === null ? write(offset, data, waiter) : refuse(waiter, noSpace());
+          hasSpace() ? write(offset, data, waiter) : refuse(waiter, noSpace());
       }
       const createRanges = block.createRanges.bind(block);
-      block.createRanges = (ranges, waiter) =>
-        this.fullFor === null ? createRanges(ranges, waiter) : refuse(waiter, noSpace());
+      block.createRanges = (ranges, waiter) => (hasSpace() ? createRanges(ranges, waiter) : refuse(waiter, noSpace()));
       return block;
     };
     log.appendJournal = (segment, position, bytes, waiter, evenWhenFull) => {

@@ -82,12 +82,19 @@ async function openAgain(sim: OwnershipSimulation): Promise<void> {
 /** Reads each sector before the guests return. Stops early if the power fails again. */
 export async function settle(sim: OwnershipSimulation, powerFailed: boolean): Promise<void> {
   const { account, disk } = sim;
-  const { boot } = disk;
+  const { powerFailures } = disk;
   const found = new Map<number, Uint32Array>();
   for (const sector of usedSectors(sim)) {
     const node = sim.pickNode();
-    const bytes = await atNode(sim, node.name, IO_READ, sector, new Uint8Array(SECTOR_BYTES), () => disk.boot === boot);
-    if (disk.boot !== boot) return;
+    const bytes = await atNode(
+      sim,
+      node.name,
+      IO_READ,
+      sector,
+      new Uint8Array(SECTOR_BYTES),
+      () => disk.powerFailures === powerFailures,
+    );
+    if (disk.powerFailures !== powerFailures) return;
     found.set(sector, new Uint32Array(bytes.buffer));
   }
   const writes = new Map(Array.from(found, ([sector, words]) => [sector, sectorId(words, 0, sector)]));

@@ -16,6 +16,7 @@ import { sealLogs } from '../../../../src/volume/ownership/seals.ts';
 import type { MergePolicy, MergeRateLimiter } from '../../../../src/volume/serving/merge.ts';
 import type { ServedVolume } from '../../../../src/volume/serving/served-volume.ts';
 import { Volumes } from '../../../../src/volume/volumes.ts';
+import type { LogBudget } from '../../../../src/volume/write-log/budget.ts';
 import { smallReadAheadBudget, TINY_LEAVES } from '../../aging.ts';
 import type { Host } from '../../host.ts';
 import { watchServed } from '../bugs/bug.ts';
@@ -66,6 +67,7 @@ export interface DataProcessOptions {
   readonly bootId: string;
   readonly merges: boolean;
   readonly isAged: boolean;
+  readonly logBudget: LogBudget | undefined;
   readonly clients: NbdClients | undefined;
   /** Called when the process logs an internal error or corruption. */
   readonly onInternalError: (message: string) => void;
@@ -86,7 +88,7 @@ export class DataProcess {
   private readonly healings: Healings | null;
 
   constructor(options: DataProcessOptions) {
-    const { name, host, store, links, merges, isAged, clients } = options;
+    const { name, host, store, links, merges, isAged, clients, logBudget } = options;
     this.clients = clients;
     const { clock } = host;
     this.store = store;
@@ -105,6 +107,7 @@ export class DataProcess {
       takeovers,
       pageCache: new PageCache(isAged ? TINY_LEAVES : {}),
       ...(isAged && { readAheadBudget: smallReadAheadBudget(clock) }),
+      ...(logBudget && { logBudget }),
       lease: () => this.lease.current,
       mergeRateLimiter: merges ? paceOf(host) : null,
       bootId: options.bootId,

@@ -125,6 +125,7 @@ export class SimNode {
       bootId: `boot ${sim.disk.boot}`,
       merges: sim.setting.merges,
       isAged: sim.setting.isAged === true,
+      logBudget: sim.logBudgets?.create(dataHost.clock, () => sim.disk.isFull),
       clients: sim.startClients?.(this),
       onInternalError: (message) => sim.fail(new Error(`${name}: ${message}`)),
       started: (bugTarget) => sim.plantData(bugTarget),

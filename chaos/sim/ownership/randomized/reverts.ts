@@ -39,14 +39,14 @@ export class Reverts {
     this.asked++;
     // Writes that later writes had overwritten may become visible again.
     sim.account.ledger.stale.reset();
-    const { boot } = sim.disk;
+    const { powerFailures } = sim.disk;
     let ended = false;
     const end = () => {
       ended = true;
     };
     control.revert(snapshot).then(end, end);
     while (!ended && sim.node(control.name).control === control) await this.step();
-    if (sim.disk.boot === boot) await settle(sim, false);
+    if (sim.disk.powerFailures === powerFailures) await settle(sim, false);
   }
 
   /**

@@ -4,6 +4,7 @@
  */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { LeaseTiming } from '../../../../src/registry/index.ts';
+import { drawLogging, type Logging } from '../../logging.ts';
 import type { Fence } from '../../volume/disk.ts';
 
 export interface GuestSetting {
@@ -33,6 +34,8 @@ export interface Setting {
   readonly fence: Fence;
   /** The store applies each change atomically, and loses no acknowledged write. */
   readonly isExact?: boolean;
+  /** With it, the store has slots, and the volume has a write log. */
+  readonly logging?: Logging;
   readonly timing: LeaseTiming;
   readonly renewMs: number;
   readonly tickMs: number;
@@ -99,6 +102,19 @@ export function forCaching(setting: Setting, random: Prng): Setting {
     storeMs: Math.min(storeMs, 2),
     storeErrors: setting.storeErrors || random.chance(0.3),
     guests: { ...guests, thinkMs: 15, blocks: 2, sectors: 16, writes: random.chance(0.5) ? 0.1 : 0.3, empties: 0.03 },
+  };
+}
+
+/** Returns settings for a store like RADOS, with several pages of a write log's overlay in each block. */
+export function forLogging(setting: Setting, random: Prng): Setting {
+  const { guests, faultsMs } = setting;
+  return {
+    ...setting,
+    logging: drawLogging(random),
+    fence: 'guard',
+    isExact: true,
+    faultsMs: Math.min(faultsMs, 8_000),
+    guests: { ...guests, sectors: Math.max(guests.sectors, random.chance(0.5) ? 24 : 1) },
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import { AssertionFailure, type Prng } from '../../../../src/base/index.ts';
 import { Violation } from '../../../checkers/checker.ts';
+import { LogBudgets } from '../../logging.ts';
 import { CALM, Network } from '../../network.ts';
 import { type DiskCounts, NO_DISK_COUNTS } from '../../raft/disk.ts';
 import { Scheduler } from '../../scheduler.ts';
@@ -26,6 +27,7 @@ export abstract class SimCluster {
   readonly random: Prng;
   readonly network: Network;
   readonly disk: SimDisk;
+  readonly logBudgets: LogBudgets | undefined;
   readonly nodes: readonly SimNode[];
   storeFaults: SimFaults = { noSpace: 0, ioError: 0, syncError: 0 };
   protected events = 0;
@@ -38,7 +40,8 @@ export abstract class SimCluster {
     this.setting = setting;
     this.random = random;
     const { names, networkMs, fence } = setting;
-    this.disk = new SimDisk(fence, setting.isExact);
+    this.disk = new SimDisk(fence, setting.isExact, setting.logging !== undefined);
+    this.logBudgets = setting.logging && new LogBudgets(setting.logging);
     this.network = new Network(this.scheduler, random.fork(), (from, to, frame) => this.deliver(from, to, frame));
     this.network.conditions = { ...CALM, delayMs: networkMs };
     const delay = random.fork();

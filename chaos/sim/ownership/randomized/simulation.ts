@@ -28,7 +28,7 @@ import { Guest } from './guests.ts';
 import { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
 import { Reverts } from './reverts.ts';
-import { drawSetting, forAging, forCaching, forPattern } from './setting.ts';
+import { drawSetting, forAging, forCaching, forLogging, forPattern } from './setting.ts';
 import { SimCluster } from './sim-cluster.ts';
 import { Snapshots } from './snapshots.ts';
 
@@ -57,6 +57,7 @@ interface OwnershipOptions {
   readonly level?: number | undefined;
   readonly isAged?: boolean;
   readonly isCached?: boolean;
+  readonly isLogged?: boolean;
 }
 
 export class OwnershipSimulation extends SimCluster {
@@ -94,13 +95,15 @@ export class OwnershipSimulation extends SimCluster {
       level = drawLevel(new Prng(seed).fork().fork()),
       isAged = false,
       isCached = false,
+      isLogged = false,
     }: OwnershipOptions = {},
   ) {
     const random = new Prng(seed);
     const pattern = patterns[seed % patterns.length] ?? null;
     const drawn = { ...drawSetting(random.fork()), isEncrypted: isEncryptedSeed(seed) };
     const setting = pattern === null ? drawn : forPattern(drawn, pattern.guests);
-    super(isAged ? forAging(setting) : isCached ? forCaching(setting, random.fork()) : setting, random);
+    const varied = isAged ? forAging(setting) : isCached ? forCaching(setting, random.fork()) : setting;
+    super(isLogged ? forLogging(varied, random.fork()) : varied, random);
     this.bug = bug;
     this.initialLevel = level;
     this.pattern = pattern;

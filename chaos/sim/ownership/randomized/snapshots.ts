@@ -44,14 +44,14 @@ export class Snapshots {
     const { isAged, cacheBytes } = this.sim.setting;
     if (this.asked >= (isAged ? MAX_AGED : cacheBytes ? MAX_CACHED : MAX) || this.sim.isSettling) return;
     const { account, disk, reverts } = this.sim;
-    const { boot } = disk;
+    const { powerFailures } = disk;
     const { asked } = reverts;
     const name = `s${++this.asked}`;
     const reads = new Map(usedSectors(this.sim).map((sector) => [sector, account.beginRead(sector, 1)]));
     // Only the ledger checks these reads.
     for (const look of reads.values()) account.abandonRead(look);
     await control.snapshot(name);
-    if (boot === disk.boot && asked === reverts.asked)
+    if (powerFailures === disk.powerFailures && asked === reverts.asked)
       this.all.push({ name, reads, returned: account.ledger.moment() });
   }
 
