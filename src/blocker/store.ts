@@ -148,6 +148,8 @@ export interface LogSpace {
   readonly slots: number;
   /** The bytes that block objects may still take. */
   readonly blockBytes: number;
+  /** What the quotas of block objects have left, if there are any. They charge an object's holes too. */
+  readonly blockQuota?: { readonly bytes: number; readonly objects: number };
   /** True if an overwrite in a block object must read first. */
   readonly isErasureCoded: boolean;
 }

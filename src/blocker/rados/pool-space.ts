@@ -53,10 +53,15 @@ export async function logSpace(client: RadosClient, mapsPool: string, blocksPool
   const maps = await spaceOf(client, mapsPool, details, usage);
   const blocks = mapsPool === blocksPool ? maps : await spaceOf(client, blocksPool, details, usage);
   const objects = maps.quotas.find(({ setting }) => setting === 'max_objects');
+  const left = (setting: PoolQuota['setting']) => {
+    const quota = blocks.quotas.find((each) => each.setting === setting);
+    return quota ? quota.limit - quota.used : Number.POSITIVE_INFINITY;
+  };
   return {
     slotBytes: maps.availableBytes === null ? 0 : Math.max(0, maps.spareBytes),
     slots: objects ? objects.limit - objects.used - headroomObjects(objects.limit) : Number.POSITIVE_INFINITY,
     blockBytes: blocks.availableBytes ?? 0,
+    ...(blocks.quotas.length > 0 && { blockQuota: { bytes: left('max_bytes'), objects: left('max_objects') } }),
     isErasureCoded: details.some((pool) => pool.pool_name === blocksPool && isErasureCoded(pool)),
   };
 }

@@ -27,6 +27,7 @@ export interface ServedLogOptions {
 }
 
 export class ServedLog implements BudgetedLog {
+  readonly blockSizeBytes: number;
   private readonly core: WriteLog;
   private readonly below: LoggedVolume;
   private readonly map: OpenMap;
@@ -47,6 +48,7 @@ export class ServedLog implements BudgetedLog {
   ) {
     const { map } = volume;
     this.map = map;
+    this.blockSizeBytes = volume.blockSizeBytes;
     this.options = options;
     this.below = new LoggedVolume(volume, responses);
     this.core = new WriteLog({
@@ -197,8 +199,8 @@ export class ServedLog implements BudgetedLog {
     this.map.advanceFrames(this.core.end);
   }
 
-  setLimit(bytes: number): void {
-    this.core.setLimit(bytes);
+  setLimit(bytes: number, blocks?: number): void {
+    this.core.setLimit(bytes, blocks);
   }
 
   spaceFreed(): void {

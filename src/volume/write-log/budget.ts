@@ -25,11 +25,12 @@ const MEASURE_MS = 5000;
 const MEASUREMENT_TTL_MS = 60_000;
 
 export interface BudgetedLog {
+  readonly blockSizeBytes: number;
   readonly isWriting: boolean;
   readonly heldBytes: number;
   /** Called once a second. It may clear `isWriting`. */
   poll(nowMs: number): void;
-  setLimit(bytes: number): void;
+  setLimit(bytes: number, blocks?: number): void;
   spaceFreed(): void;
 }
 
@@ -68,6 +69,12 @@ export function selectLimit(memoryBytes: number, space: LogSpace, nodes: number,
   for (const { isWriting, heldBytes } of logs) excessBytes += Math.max(0, heldBytes - (isWriting ? shareBytes : 0));
   const limitBytes = Math.min((totalBytes - excessBytes) / writers, MAX_LIMIT_BYTES);
   return limitBytes < MIN_LIMIT_BYTES ? 0 : limitBytes - (limitBytes % PAGE_BYTES);
+}
+
+/** Returns how many blocks may have logged data in each writer. A quota can charge a whole block for one sector. */
+export function selectBlockLimit({ blockQuota }: LogSpace, nodes: number, writers: number, blockSizeBytes: number) {
+  if (blockQuota === undefined) return Number.POSITIVE_INFINITY;
+  return Math.floor((Math.min(blockQuota.bytes / blockSizeBytes, blockQuota.objects) * SPACE_PART) / nodes / writers);
 }
 
 export class LogBudget {
@@ -116,11 +123,15 @@ export class LogBudget {
     const { memoryBytes, countNodes, clock } = this.options;
     const logs = [...this.logs];
     const nowMs = clock.nowMs();
-    const isWanted = memoryBytes() > 0 && logs.some(({ isWriting }) => isWriting);
-    if (isWanted && nowMs >= this.nextMeasurementMs) void this.measure();
+    const writers = logs.filter(({ isWriting }) => isWriting).length;
+    if (memoryBytes() > 0 && writers > 0 && nowMs >= this.nextMeasurementMs) void this.measure();
     const space = nowMs - this.measuredAtMs < MEASUREMENT_TTL_MS ? this.space : null;
-    this.limitBytes = space === null ? 0 : selectLimit(memoryBytes(), space, countNodes(), logs);
-    for (const log of logs) log.setLimit(log.isWriting ? this.limitBytes : 0);
+    const nodes = countNodes();
+    this.limitBytes = space === null ? 0 : selectLimit(memoryBytes(), space, nodes, logs);
+    for (const log of logs) {
+      if (space === null || !log.isWriting) log.setLimit(0);
+      else log.setLimit(this.limitBytes, selectBlockLimit(space, nodes, writers, log.blockSizeBytes));
+    }
     if (this.logs.size > 0) this.timer ??= clock.setTimer(POLL_MS, () => this.poll());
   }
 

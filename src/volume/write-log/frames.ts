@@ -58,7 +58,7 @@ export interface Frame extends FrameHeader {
 
 export function damagedLog(logId: number, cause: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `write log ${logId} is damaged: ${cause}`, {
-    hint: 'restore its objects in the maps pool, or restore the volume from a backup',
+    hint: 'restore its objects in the maps pool or a backup of the volume, or see `archipelago volume accept --help`',
   });
 }
 

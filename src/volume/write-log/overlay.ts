@@ -103,6 +103,15 @@ export class LogOverlay {
     return (this.dirtyPages + this.reservedPages) * PAGE_BYTES;
   }
 
+  /** Returns false if a record of the range would add a block beyond `maxBlocks`. */
+  fitsBlocks({ offset, length }: Range, maxBlocks: number): boolean {
+    if (maxBlocks === Number.POSITIVE_INFINITY) return true;
+    let added = 0;
+    for (let index = Math.floor(offset / this.blockSizeBytes); index * this.blockSizeBytes < offset + length; index++)
+      if (!this.blocks.has(index)) added++;
+    return added === 0 || this.blocks.size + added <= maxBlocks;
+  }
+
   /** Returns the size of the log that a block keeps from being released. */
   logBytesOf(block: LoggedBlock | null): number {
     return block?.since ? this.end.bytes - block.since.bytes : 0;

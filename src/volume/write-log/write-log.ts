@@ -114,6 +114,7 @@ export class WriteLog {
   private readonly drains: Settle[] = [];
   private isOpen = false;
   private limitBytes = 0;
+  private limitBlocks = Number.POSITIVE_INFINITY;
   /** The log lacks room after a new limit or a stall. Writes go in place meanwhile, because that can last long. */
   private isOverdrawn = false;
   private isFull = false;
@@ -210,8 +211,12 @@ export class WriteLog {
     return io.kind === IO_WRITE && io.length > 0 && io.length <= this.loggedBytes && hasWholeSectors(io);
   }
 
-  /** Sets the memory of the overlay. With 0, which is the initial limit, all goes home and nothing is logged. */
-  setLimit(bytes: number): void {
+  /**
+   * Sets the memory of the overlay. With 0, which is the initial limit, all goes home and nothing is logged. Once the
+   * log has records in `blocks` blocks, writes to other blocks go in place.
+   */
+  setLimit(bytes: number, blocks = Number.POSITIVE_INFINITY): void {
+    this.limitBlocks = blocks;
     const isLowered = bytes < this.limitBytes || this.limitBytes === 0;
     this.limitBytes = bytes;
     this.isOverdrawn ||= isLowered && !this.hasRoom;
@@ -363,7 +368,7 @@ export class WriteLog {
   private shouldLog(io: VolumeIo): boolean {
     if (!this.isLogging || !this.isLoggable(io)) return false;
     this.isOverdrawn &&= !this.hasRoom;
-    if (this.isOverdrawn) return false;
+    if (this.isOverdrawn || !this.overlay.fitsBlocks(io, this.limitBlocks)) return false;
     this.pays ??= this.policy.observe(io, this.below.changesInFlight, this.limitBytes);
     return (this.pays || this.overlay.isRecorded(io) || this.below.changesEntry(io)) && !this.below.isDamaged(io);
   }

@@ -54,6 +54,7 @@ describe('a budget', () => {
       log: silentLog,
     });
     const log = {
+      blockSizeBytes: 4 * MIB,
       isWriting: true,
       heldBytes: 0,
       limitBytes: 0,

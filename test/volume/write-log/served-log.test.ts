@@ -11,6 +11,7 @@ import {
 } from '../../../chaos/fixtures/served-volume.ts';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { type Generation, silentLog } from '../../../src/base/index.ts';
+import type { LogSpace } from '../../../src/blocker/index.ts';
 import { openMemoryStore } from '../../../src/blocker/memory.ts';
 import { MAX_SOURCES } from '../../../src/mapper/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
@@ -31,10 +32,11 @@ class Disk {
   readonly budget = new LogBudget({
     memoryBytes: () => 64 << 20,
     countNodes: () => 1,
-    measure: async () => SPACE,
+    measure: async () => this.space,
     clock: this.clock,
     log: silentLog,
   });
+  space: LogSpace = SPACE;
   served!: ServedVolume;
   private epoch = 0;
   private value = 0;
@@ -301,4 +303,18 @@ it('ends a drain only after the cancel of a change in flight', async () => {
     await disk.write(0, 2 * BLOCK);
     expect(await drained).toBe(disk.budget.counters.frames);
   }
+});
+
+it.each([
+  { bytes: 4 * BLOCK, objects: Infinity },
+  { bytes: Infinity, objects: 4 },
+])('logs writes to no more blocks than half of a quota with %o left can take', async (blockQuota) => {
+  const disk = await Disk.start();
+  disk.space = { ...SPACE, blockQuota };
+  disk.clock.advance(5000);
+  await nextTurn();
+  for (let block = 1; block <= 6; block++) await disk.write(block * BLOCK - SECTOR, SECTOR);
+  expect(disk.budget.counters.loggedWrites).toBe(2);
+  await disk.writeLogged(0, SECTOR);
+  await disk.expectDurableContent();
 });
