@@ -47,6 +47,8 @@ export function removeVolume(
       if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
       throw error;
     });
+    // The count must include the blocks that have only logged data.
+    if (served?.writeLog) await served.writeLog.suspend();
     const blocks = served?.pages.blocks ?? null;
     if (served === null) {
       await volume.whileUnserved(async () => {
