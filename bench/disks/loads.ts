@@ -246,6 +246,15 @@ export const LOADS: readonly Load[] = [
     target: 0.9,
   },
   {
+    ...FILE,
+    name: 'file/cold-large-read',
+    title: '1 MiB sequential read, cold, depth 4',
+    fio: io('read', '1m', 4),
+    length: 'once',
+    pageCache: 'cold',
+    target: 0.9,
+  },
+  {
     ...FILE_CLONE,
     name: 'file/clone-read',
     title: '4 KiB random read of a clone',
@@ -272,6 +281,16 @@ export const LOADS: readonly Load[] = [
   },
   {
     ...FILE,
+    name: 'file/new-burst',
+    title: 'The first 2,048 of those',
+    state: 'new',
+    sizeBytes: 2 * GIB,
+    fio: [...io('randwrite', '4k', 16), '--number_ios=2048', FINAL_FLUSH],
+    length: 'whole',
+    target: 0.9,
+  },
+  {
+    ...FILE,
     name: 'file/wide-write',
     title: '4 KiB random write, wide',
     state: 'wide',
@@ -281,10 +300,21 @@ export const LOADS: readonly Load[] = [
   },
   {
     ...FILE,
+    name: 'file/wide-burst',
+    title: '1,024 of those, each in another block, and a flush',
+    state: 'wide',
+    sizeBytes: 16 * GIB,
+    // fio's random map has an entry for each 4 KiB, so only a stride keeps it from repeating a block.
+    fio: [...io('write:16380k', '4k', 16), '--number_ios=1024', FINAL_FLUSH],
+    length: 'whole',
+    target: 0.7,
+  },
+  {
+    ...FILE,
     name: 'file/flush',
     title: '4 KiB write + flush',
     fio: [...io('write', '4k', 1), EACH_FLUSHED],
-    target: 0.85,
+    target: 0.9,
   },
   {
     ...FILE_CLONE,
