@@ -15,6 +15,7 @@ import { objectPath } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
 import type { ReadHistory } from '../reads/small-reads.ts';
 import { writeSoon } from '../small-transfers.ts';
+import type { SyncSeries } from '../sync/sync-series.ts';
 import type { UnsyncedFile } from '../sync/unsynced-files.ts';
 import { Descriptor, type DescriptorHolder } from '../system/descriptors.ts';
 import { syncData, syncFile, unlessGone } from '../system/durability.ts';
@@ -93,6 +94,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   get isSyncing(): boolean {
     return this.syncs > 0;
+  }
+
+  get isOpen(): boolean {
+    return this.descriptor !== null;
   }
 
   get isHeld(): boolean {
@@ -338,20 +343,20 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   /**
    * Makes completed writes durable. Syncs are serialized, because the kernel would report a write-back error to only
-   * one of two concurrent calls.
+   * one of two concurrent calls. An open object is synced in `series`, if there is one.
    */
-  makeDurable(): Promise<void> {
-    this.lastSync = this.lastSync.then(() => this.syncNow());
+  makeDurable(series?: SyncSeries): Promise<void> {
+    this.lastSync = this.lastSync.then(() => this.syncNow(series));
     return this.lastSync;
   }
 
   /** A removed object needs no sync, and neither does a closed one on a file server. */
-  private async syncNow(): Promise<void> {
+  private async syncNow(series: SyncSeries | undefined): Promise<void> {
     const descriptor = this.descriptor;
     if (descriptor !== null) {
       descriptor.users++;
       try {
-        await syncData(this.parts.files, descriptor.fd);
+        await (series?.sync(descriptor.fd) ?? syncData(this.parts.files, descriptor.fd));
       } finally {
         descriptor.leave();
       }
