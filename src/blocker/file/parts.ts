@@ -1,7 +1,6 @@
 /** The state and dependencies that all modules of one file store share. */
 import type { Clock, Log, PinnedDirectory, Semaphore, Turns } from '../../base/index.ts';
 import type { RunLogTask } from './log/tasks.ts';
-import type { ReadHelper } from './reads/read-helper.ts';
 import type { SmallReads } from './reads/small-reads.ts';
 import type { Reserve } from './reserve/reserve.ts';
 import type { HeldObjects } from './sync/held-objects.ts';
@@ -63,8 +62,6 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   /** The number of files that each volume syncs concurrently. */
   readonly syncParallelism: number;
   readonly syncSlots: Semaphore;
-  /** Without it, each sync is a task of its own in libuv's thread pool. */
-  readonly syncSeries: ReadHelper['syncSeries'] | undefined;
   /** The backoff for small writes, which block if the kernel throttles writers or a flush keeps the disk busy. */
   readonly backoff: StallBackoff;
   /** The scheduler of this process's takeovers. */

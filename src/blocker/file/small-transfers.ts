@@ -2,7 +2,7 @@
 import type { Log } from '../../base/index.ts';
 import type { FileStoreParts } from './parts.ts';
 import { NativeReads } from './reads/native-reads.ts';
-import { findReadHelper, type ReadHelper } from './reads/read-helper.ts';
+import { findReadHelper } from './reads/read-helper.ts';
 import type { SmallReads } from './reads/small-reads.ts';
 import { withSyncThread } from './sync/sync-thread.ts';
 import { type FileSystem, systemFiles } from './system/file-system.ts';
@@ -15,7 +15,6 @@ export interface SmallTransfers {
   readonly localFiles?: FileSystem;
   readonly smallReads?: SmallReads;
   readonly writeThread?: WriteThread;
-  readonly syncSeries?: ReadHelper['syncSeries'];
 }
 
 /** Returns what the installation in `directory` has. Call it once, on the main thread. */
@@ -26,7 +25,6 @@ export function openSmallTransfers(directory: string, log: Log): SmallTransfers 
   return {
     localFiles: withSyncThread(systemFiles, helper),
     smallReads: new NativeReads(helper, systemFiles, log),
-    syncSeries: helper.syncSeries,
     ...(writeThread.status === 0 && { writeThread }),
   };
 }

@@ -213,7 +213,6 @@ function assembleParts(
     fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock, errorDescriptor, isShared, mayBlock }),
     syncParallelism,
     syncSlots: new Semaphore(syncSlots),
-    syncSeries: options.syncSeries,
     backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS, host.pin),
     takeovers: options.takeovers ?? new Turns(),
     fencesByLink: isShared && host.isNfs === true,

@@ -25,7 +25,6 @@ function setUp(ringStatus = 0, kernel = '6.12.3-amd64') {
     submitWrites: () => 0,
     openSyncer: () => -ENOSYS,
     startSync: () => -EINVAL,
-    syncSeries: () => -EINVAL,
     skipAccessTimes: () => file.accessTimeStatus,
     isCached: () => file.isCached,
     readCached() {

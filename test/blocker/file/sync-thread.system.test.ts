@@ -1,9 +1,8 @@
-/** The read helper's sync thread and its series of syncs, on the real kernel. */
+/** The read helper's sync thread, on the real kernel. */
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest';
-import { ERRNO } from '../../../src/base/index.ts';
 import { loadReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
 import { withSyncThread } from '../../../src/blocker/file/sync/sync-thread.ts';
 import { syncData } from '../../../src/blocker/file/system/durability.ts';
@@ -23,17 +22,7 @@ function open(path: string): number {
   return fd;
 }
 
-/** Resolves to the results of the files that the task has synced. */
-function syncSeries(fds: readonly number[], limitUs: number): Promise<number[]> {
-  const results = Int32Array.from(fds);
-  return new Promise((resolve) => {
-    expect(loadReadHelper(ROOT).syncSeries(results, limitUs, (count) => resolve([...results.subarray(0, count)]))).toBe(
-      0,
-    );
-  });
-}
-
-requireTools(['cc'])('syncs through the read helper', () => {
+requireTools(['cc'])('the sync thread', () => {
   beforeAll(() => {
     execFileSync('sh', [join(ROOT, 'scripts/build-read-helper.sh')]);
     const fdatasync: FileSystem['fdatasync'] = (...sync) => pooled.push(() => systemFiles.fdatasync(...sync));
@@ -61,17 +50,6 @@ requireTools(['cc'])('syncs through the read helper', () => {
     await expect(syncData(files, fd)).rejects.toMatchObject({ message, code, errno, syscall });
     await syncData(files, open(join(directory, 'file')));
     expect(pooled).toEqual([]);
-  });
-
-  it('returns a result for each file of a series', async () => {
-    const fd = open(join(directory, 'file'));
-    writeSync(fd, 'data');
-    expect(await syncSeries([fd, open('/dev/null'), fd], 3_600_000_000)).toEqual([0, -ERRNO.EINVAL, 0]);
-  });
-
-  it('ends a series at its time limit, but not before the first file', async () => {
-    expect(await syncSeries([open('/dev/null'), open(join(directory, 'file'))], 0)).toEqual([-ERRNO.EINVAL]);
-    expect(loadReadHelper(ROOT).syncSeries(new Int32Array(0), 0, () => undefined)).toBe(-ERRNO.EINVAL);
   });
 
   it('leaves syncs to the pool while any other is in flight', async () => {

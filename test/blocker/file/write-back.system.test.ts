@@ -2,12 +2,10 @@
  * Write-back failures on a real disk. The kernel marks the pages clean, reports the error once, and may evict them at
  * any time.
  */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { openSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Turns } from '../../../src/base/index.ts';
-import { loadReadHelper } from '../../../src/blocker/file/reads/read-helper.ts';
 import { type FileSystem, systemFiles } from '../../../src/blocker/file/system/file-system.ts';
 import type { BlockStore, FileStoreOptions, VolumeStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/daemon/clock.ts';
@@ -15,13 +13,12 @@ import { checkStore } from '../../../src/setup/doctor/store-checks.ts';
 import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf } from '../../contract/store-support.ts';
 import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.ts';
 import { requireTools } from '../../support/tools.ts';
-import { ROOT } from '../../tiers.ts';
 import { freshDirectory, openFiles, openPaths, removeDirectory } from '../support.ts';
 
 const BLOCK = 4096;
 const WRITTEN = 256 * BLOCK;
 
-const suite = requireTools([...DISK_TOOLS, 'cc']);
+const suite = requireTools(DISK_TOOLS);
 
 suite('a write-back failure', () => {
   let directory: string;
@@ -87,19 +84,6 @@ suite('a write-back failure', () => {
     await expectCode((await owner(other, 3, 2, false)).sync(), 'io-error');
     // It is reported only once.
     for (const volume of volumes) await (await owner(other, volume, 3, false)).sync();
-  });
-
-  it('fails a flush of several objects, although the read helper has started their write-back', async () => {
-    execFileSync('sh', [join(ROOT, 'scripts/build-read-helper.sh')]);
-    const its = await prepared(await open({ syncSeries: loadReadHelper(ROOT).syncSeries, syncParallelism: 1 }), 1);
-    const other = its.object(generationOf(1), 2);
-    await done((waiter) => other.create(0, pattern(2, BLOCK), waiter));
-    await its.sync();
-    disk.fill();
-    // This overwrite needs no space, so the second object of the series is the one that fails.
-    await done((waiter) => other.write(0, pattern(3, BLOCK), waiter));
-    await write(its, 1);
-    await expectCode(its.sync(), 'io-error');
   });
 
   /** Leaves no trace of the error but in descriptors that are open now, and in the counter of ext4. */

@@ -19,7 +19,6 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/uio.h>
-#include <time.h>
 #include <unistd.h>
 
 // ---- The parts of Node-API and libuv that are used. A Node from npm or Debian has no headers. ----
@@ -30,7 +29,6 @@ typedef struct napi_ref__* napi_ref;
 typedef struct napi_callback_info__* napi_callback_info;
 typedef struct napi_handle_scope__* napi_handle_scope;
 typedef struct napi_async_context__* napi_async_context;
-typedef struct napi_async_work__* napi_async_work;
 typedef napi_value (*napi_callback)(napi_env, napi_callback_info);
 typedef struct uv_loop_s uv_loop_t;
 typedef struct uv_poll_s uv_poll_t;
@@ -44,7 +42,6 @@ int napi_create_int32(napi_env, int32_t value, napi_value* result);
 int napi_create_function(napi_env, const char* name, size_t length, napi_callback, void* data, napi_value* result);
 int napi_set_named_property(napi_env, napi_value object, const char* name, napi_value value);
 int napi_create_reference(napi_env, napi_value, uint32_t count, napi_ref* result);
-int napi_delete_reference(napi_env, napi_ref);
 int napi_get_reference_value(napi_env, napi_ref, napi_value* result);
 int napi_open_handle_scope(napi_env, napi_handle_scope* result);
 int napi_close_handle_scope(napi_env, napi_handle_scope);
@@ -53,13 +50,6 @@ int napi_make_callback(napi_env, napi_async_context, napi_value self, napi_value
 int napi_is_exception_pending(napi_env, bool* result);
 int napi_get_and_clear_last_exception(napi_env, napi_value* result);
 int napi_fatal_exception(napi_env, napi_value error);
-int napi_call_function(napi_env, napi_value self, napi_value function, size_t count, const napi_value* arguments,
-                       napi_value* result);
-int napi_create_string_utf8(napi_env, const char* text, size_t length, napi_value* result);
-int napi_create_async_work(napi_env, napi_value resource, napi_value name, void (*execute)(napi_env, void* data),
-                           void (*complete)(napi_env, int status, void* data), void* data, napi_async_work* result);
-int napi_queue_async_work(napi_env, napi_async_work);
-int napi_delete_async_work(napi_env, napi_async_work);
 int napi_get_uv_event_loop(napi_env, uv_loop_t** loop);
 size_t uv_handle_size(int type);
 int uv_poll_init(uv_loop_t*, uv_poll_t*, int fd);
@@ -405,76 +395,6 @@ static napi_value start_sync(napi_env env, napi_callback_info info) {
   return to_number(env, (int32_t)collect(&syncs));
 }
 
-// ---- Several syncs in one task of libuv's thread pool ----
-
-struct sync_series {
-  // The array of JavaScript. Each descriptor is replaced by its result.
-  int32_t* files;
-  size_t length, synced;
-  int64_t limit_us;
-  napi_ref files_reference, callback;
-  napi_async_work work;
-};
-
-static int64_t now_us(void) {
-  struct timespec time;
-  clock_gettime(CLOCK_MONOTONIC, &time);
-  return (int64_t)time.tv_sec * 1000000 + time.tv_nsec / 1000;
-}
-
-static void run_series(napi_env env, void* data) {
-  (void)env;
-  struct sync_series* series = data;
-  size_t started = 0;
-  int64_t end_us = now_us() + series->limit_us;
-  // Without a flag to wait, this call consumes no write-back error. Pages that it cannot write stay dirty.
-  do {
-    sync_file_range(series->files[started++], 0, 0, SYNC_FILE_RANGE_WRITE);
-  } while (started < series->length && now_us() < end_us);
-  end_us = now_us() + series->limit_us;
-  do {
-    int32_t* file = &series->files[series->synced++];
-    *file = TEMP_FAILURE_RETRY(fdatasync(*file)) < 0 ? -errno : 0;
-  } while (series->synced < started && now_us() < end_us);
-}
-
-static void free_series(napi_env env, struct sync_series* series) {
-  if (series->work != NULL) napi_delete_async_work(env, series->work);
-  if (series->callback != NULL) napi_delete_reference(env, series->callback);
-  if (series->files_reference != NULL) napi_delete_reference(env, series->files_reference);
-  free(series);
-}
-
-static void series_ended(napi_env env, int status, void* data) {
-  (void)status;
-  struct sync_series* series = data;
-  napi_value callback, synced = to_number(env, (int32_t)series->synced);
-  if (!napi_get_reference_value(env, series->callback, &callback))
-    napi_call_function(env, callback, callback, 1, &synced, NULL);
-  free_series(env, series);
-}
-
-static napi_value sync_series(napi_env env, napi_callback_info info) {
-  napi_value values[3], name;
-  size_t count = 3;
-  int type;
-  void* files;
-  struct sync_series* series = calloc(1, sizeof *series);
-  if (series == NULL) return to_number(env, -ENOMEM);
-  bool has_failed = napi_get_cb_info(env, info, &count, values, NULL, NULL) ||
-                    napi_get_typedarray_info(env, values[0], &type, &series->length, &files, NULL, NULL) ||
-                    type != NAPI_INT32_ARRAY || series->length == 0 ||
-                    napi_get_value_int64(env, values[1], &series->limit_us) ||
-                    napi_create_reference(env, values[0], 1, &series->files_reference) ||
-                    napi_create_reference(env, values[2], 1, &series->callback) ||
-                    napi_create_string_utf8(env, "syncSeries", SIZE_MAX, &name) ||
-                    napi_create_async_work(env, NULL, name, run_series, series_ended, series, &series->work);
-  if (!has_failed) series->files = files;
-  if (!has_failed && !napi_queue_async_work(env, series->work)) return to_number(env, 0);
-  free_series(env, series);
-  return to_number(env, -EINVAL);
-}
-
 // ---- The lane for reads, with an io_uring ----
 //
 // The kernel starts a read on the submitting thread, where it may wait for an extent block, for the journal (to update
@@ -592,7 +512,6 @@ __attribute__((visibility("default"))) napi_value napi_register_module_v1(napi_e
   export_function(env, exports, "submitWrites", submit_transfers, &writes);
   export_function(env, exports, "openSyncer", open_syncer, NULL);
   export_function(env, exports, "startSync", start_sync, NULL);
-  export_function(env, exports, "syncSeries", sync_series, NULL);
   export_function(env, exports, "peerPid", peer_pid, NULL);
   return exports;
 }

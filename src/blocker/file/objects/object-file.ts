@@ -15,7 +15,6 @@ import { objectPath } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
 import type { ReadHistory } from '../reads/small-reads.ts';
 import { writeSoon } from '../small-transfers.ts';
-import type { SyncSeries } from '../sync/sync-series.ts';
 import type { UnsyncedFile } from '../sync/unsynced-files.ts';
 import { Descriptor, type DescriptorHolder } from '../system/descriptors.ts';
 import { syncData, syncFile, unlessGone } from '../system/durability.ts';
@@ -94,10 +93,6 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   get isSyncing(): boolean {
     return this.syncs > 0;
-  }
-
-  get isOpen(): boolean {
-    return this.descriptor !== null;
   }
 
   get isHeld(): boolean {
@@ -343,20 +338,20 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   /**
    * Makes completed writes durable. Syncs are serialized, because the kernel would report a write-back error to only
-   * one of two concurrent calls. An open object is synced in `series`, if there is one.
+   * one of two concurrent calls.
    */
-  makeDurable(series?: SyncSeries): Promise<void> {
-    this.lastSync = this.lastSync.then(() => this.syncNow(series));
+  makeDurable(): Promise<void> {
+    this.lastSync = this.lastSync.then(() => this.syncNow());
     return this.lastSync;
   }
 
   /** A removed object needs no sync, and neither does a closed one on a file server. */
-  private async syncNow(series: SyncSeries | undefined): Promise<void> {
+  private async syncNow(): Promise<void> {
     const descriptor = this.descriptor;
     if (descriptor !== null) {
       descriptor.users++;
       try {
-        await (series?.sync(descriptor.fd) ?? syncData(this.parts.files, descriptor.fd));
+        await syncData(this.parts.files, descriptor.fd);
       } finally {
         descriptor.leave();
       }

@@ -27,12 +27,6 @@ export interface ReadHelper {
   openSyncer(results: Int32Array, completed: () => void): number;
   /** Starts `fdatasync`, unless one is in flight. Returns 1 if `results` has its pair already, otherwise 0. */
   startSync(fd: number): number;
-  /**
-   * In one task of libuv's thread pool, starts the write-back of these descriptors, and then calls `fdatasync` for
-   * each. Either phase takes no further file after `limitUs`. The results replace the first `count` descriptors, at
-   * least one. The other files are not synced.
-   */
-  syncSeries(files: Int32Array, limitUs: number, completed: (count: number) => void): number;
   /** Returns the process that has connected a Unix socket (`SO_PEERCRED`), or 0 if another pid namespace hides it. */
   peerPid(fd: number): number;
 }

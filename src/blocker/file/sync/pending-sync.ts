@@ -6,16 +6,14 @@ import { objectPath } from '../layout.ts';
 import type { FileStoreParts } from '../parts.ts';
 import { closeFile, syncData, syncDirectory, syncFile, unlessGone } from '../system/durability.ts';
 import type { FileSystem } from '../system/file-system.ts';
-import { SyncSeries, seriesLength } from './sync-series.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
 
 /** An object file, as its syncs see it. */
 export interface ChangedFile extends ObjectName, UnsyncedFile {
   dirty: boolean;
-  readonly isOpen: boolean;
   beginSync(): void;
   endSync(): void;
-  makeDurable(series?: SyncSeries): Promise<void>;
+  makeDurable(): Promise<void>;
 }
 
 export class PendingSync {
@@ -67,7 +65,7 @@ async function syncEach(parts: FileStoreParts, batch: PendingSync): Promise<void
     // directory need not wait: a fence of the object adds the directory again.
     const data = parts.syncSlots.run(() => first.makeDurable());
     await (batch.directories.size === 0 ? data : settleAll([data, syncDirectories(parts, batch)]));
-  } else await forEachBounded(syncsOf(parts, batch), parts.syncParallelism, (sync) => sync());
+  } else await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => parts.syncSlots.run(sync));
   if (batch.directories.size > 0) await syncDirectories(parts, batch);
 }
 
@@ -88,26 +86,13 @@ export function closeAll(files: FileSystem, descriptors: number[]): void {
   for (const fd of takeAll(descriptors)) files.close(fd, () => undefined);
 }
 
-/** Each sync takes its own slots. Objects that are removed meanwhile are skipped. */
-function* syncsOf(parts: FileStoreParts, batch: PendingSync): Iterable<() => Promise<void>> {
-  const inSlot = (sync: () => Promise<void>) => () => parts.syncSlots.run(sync);
-  const inSeries = (files: readonly ChangedFile[]) => () => {
-    const series = new SyncSeries(parts);
-    return settleAll(files.map((file) => file.makeDurable(series)));
-  };
-  const length = seriesLength(parts, batch.objects.size);
-  const open: ChangedFile[] = [];
-  const alone: ChangedFile[] = [];
-  for (const file of batch.objects) {
-    if (length === 1 || !file.isOpen) alone.push(file);
-    else if (open.push(file) === length) yield inSeries(open.splice(0));
-  }
-  if (open.length > 0) yield inSeries(open);
-  for (const file of alone) if (batch.objects.has(file)) yield inSlot(() => file.makeDurable());
+/** Objects that are removed meanwhile are skipped. */
+function* filesOf(parts: FileStoreParts, batch: PendingSync): Iterable<() => Promise<void>> {
+  for (const file of batch.objects) yield () => file.makeDurable();
   // In a shared directory, the previous owner's writes were durable when they completed.
   for (const { generation, index } of parts.isShared ? [] : batch.adopted)
-    yield inSlot(() => unlessGone(syncFile(parts.files, objectPath(parts.directory, generation, index))));
-  for (const fd of takeAll(batch.pages)) yield inSlot(() => syncAndClose(parts.files, fd));
+    yield () => unlessGone(syncFile(parts.files, objectPath(parts.directory, generation, index)));
+  for (const fd of takeAll(batch.pages)) yield () => syncAndClose(parts.files, fd);
 }
 
 export async function syncAndClose(files: FileSystem, fd: number): Promise<void> {

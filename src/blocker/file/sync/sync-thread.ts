@@ -45,7 +45,7 @@ export function withSyncThread(files: FileSystem, helper: ReadHelper): FileSyste
   };
 }
 
-export function syncError(errno: number): NodeJS.ErrnoException {
+function syncError(errno: number): NodeJS.ErrnoException {
   const code = systemErrorName(errno) ?? 'UNKNOWN';
   return Object.assign(new Error(`${code}: ${getSystemErrorMessage(errno)}, fdatasync`), {
     errno,
