@@ -1,4 +1,6 @@
 /** Observes the write logs of real daemons on Ceph from outside, and keeps them in use. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { parse, stringify } from 'smol-toml';
 import { crashesOf } from '../../../chaos/process/node-logs.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { nodePaths } from '../../../src/daemon/layout.ts';
@@ -63,4 +65,14 @@ export async function keepLogging(cluster: Cluster, client: NbdClient): Promise<
     isStopped = true;
     return writing;
   };
+}
+
+/** Restarts the cluster with these tables in each node.toml. */
+export async function restartWith(cluster: Cluster, tables: object): Promise<void> {
+  await cluster.down();
+  for (const node of cluster.names) {
+    const { config } = nodePaths(cluster.directory, node);
+    writeFileSync(config, stringify({ ...parse(readFileSync(config, 'utf8')), ...tables }));
+  }
+  await cluster.up();
 }
