@@ -2,7 +2,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { VolumeId } from '../../src/base/index.ts';
 import { parseSegment } from '../../src/mapper/core/segment.ts';
+import { PAGE_BYTES } from '../../src/volume/write-log/frames.ts';
 import type { RawObject, SweptStore } from './store.ts';
+import { isSlot } from './write-log.ts';
 
 export interface Damage {
   /** The name of the object. */
@@ -31,6 +33,7 @@ const CHANGES = {
   'flipped at the start': (bytes) => flip(bytes, 0, 0),
   'cut by a byte': (bytes) => bytes.subarray(0, -1),
   'cut by a frame': (bytes, ends) => bytes.subarray(0, ends.at(-2)),
+  'cut by a page': (bytes) => bytes.subarray(0, -PAGE_BYTES),
   // On `file`, a flush of a volume appends a record and a sync marker.
   'cut by two frames': (bytes, ends) => bytes.subarray(0, ends.at(-3) ?? 0),
   // The frame then seems longer than the segment, as a torn one does.
@@ -45,18 +48,17 @@ const BASIC: Kinds = ['deleted', 'cut in half', 'flipped in the middle'];
 const FOR_HEADERS: Kinds = [...BASIC, 'emptied'];
 /** Attributes are big-endian numbers without a checksum: they become much larger, or a little larger or smaller. */
 const FOR_ATTRIBUTES: Kinds = [...BASIC, 'flipped at the end'];
-const FOR_JOURNALS = Object.keys(CHANGES) as Kinds;
+/** Each frame in a slot of the sweep takes one page. */
+const FOR_SLOTS: Kinds = [...FOR_HEADERS, 'flipped at the start', 'cut by a byte', 'cut by a page'];
+const FOR_JOURNALS = Object.keys(CHANGES).filter((kind) => kind !== 'cut by a page') as Kinds;
 
 export function damagesOf(store: SweptStore, object: string, { data, attributes }: RawObject): Damage[] {
   const damages = (attribute: string | null, bytes: Buffer, kinds: Kinds) =>
     kinds.filter((kind) => bytes.length > 0 || kind === 'deleted').map((kind) => ({ object, attribute, kind }));
   const forJournals = FOR_JOURNALS.filter((kind) => kind !== 'cut by two frames' || !store.isExact);
+  const forOthers = isSlot(object) ? FOR_SLOTS : object.includes('/header') ? FOR_HEADERS : BASIC;
   return [
-    ...damages(
-      null,
-      data,
-      store.segmentOf(object) !== null ? forJournals : object.includes('/header') ? FOR_HEADERS : BASIC,
-    ),
+    ...damages(null, data, store.segmentOf(object) !== null ? forJournals : forOthers),
     ...Object.entries(attributes).flatMap(([attribute, bytes]) => damages(attribute, bytes, FOR_ATTRIBUTES)),
   ];
 }

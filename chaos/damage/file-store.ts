@@ -24,6 +24,7 @@ const STOPPED_CLOCK: Clock = { nowMs: () => 0, wallMs: () => 0, setTimer: () => 
 
 export class SweptFiles implements SweptStore {
   readonly isExact = false;
+  readonly hasWriteLogs = false;
   readonly key: UserKey | undefined;
   private readonly directory = mkdtempSync(join(tmpdir(), 'archipelago-damage-'));
   /** All nodes run in this process, so the pid does not show which of them are dead. */

@@ -19,7 +19,8 @@ export class PendingCalls {
   watch(store: NodeStore): NodeStore {
     const takeOver: NodeStore['takeOver'] = async (...parameters) => {
       const takeover = await store.takeOver(...parameters);
-      return { ...takeover, store: this.counted(takeover.store) };
+      const { slots } = takeover.store;
+      return { ...takeover, store: this.counted(takeover.store, slots ? { slots: this.counted(slots) } : {}) };
     };
     return this.counted(store, {
       takeOver,

@@ -18,6 +18,7 @@ interface HexObject {
 
 export class SweptRados implements SweptStore {
   readonly isExact = true;
+  readonly hasWriteLogs = true;
   readonly namespace = NAMESPACE_PREFIX + randomUUID();
   readonly key: UserKey | undefined;
   private readonly place;

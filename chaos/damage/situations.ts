@@ -1,6 +1,9 @@
 /** The state of the owner before and after an object is damaged. */
 import { RECORD_END_MS } from '../../src/mapper/durable-end.ts';
+import type { Damage } from './damages.ts';
+import type { RawObject, SweptStore } from './store.ts';
 import type { Trial } from './trial.ts';
+import { acceptLoss, isAcceptable, isOfWriteLog, logWrites, writeAgain } from './write-log.ts';
 
 export interface Situation {
   readonly name: string;
@@ -10,6 +13,10 @@ export interface Situation {
   readonly after?: (trial: Trial) => Promise<void>;
   /** Restricts the damage, because other objects and attributes behave as in another situation. */
   readonly concernsOnlyLogs?: boolean;
+  /** Restricts it further. */
+  readonly concerns?: (damage: Damage, content: RawObject) => boolean;
+  /** Replaces putting the object back. */
+  readonly repair?: (trial: Trial, damage: Damage) => Promise<void>;
   /** How the owner has died, if it did so right after its last flushes. */
   readonly crash?: 'kill' | 'power failure';
 }
@@ -70,7 +77,36 @@ const SITUATIONS: readonly Situation[] = [
   },
 ];
 
+async function killWithLoggedWrites(trial: Trial): Promise<void> {
+  await logWrites(trial);
+  await trial.cluster.killAll();
+}
+
+async function stopWithEmptiedSlots(trial: Trial): Promise<void> {
+  await logWrites(trial);
+  await trial.stop();
+}
+
+const ACCEPTED = { concerns: isAcceptable, repair: acceptLoss };
+
+const WRITE_LOG_SITUATIONS: readonly Situation[] = [
+  { name: 'killed with logged writes', before: killWithLoggedWrites, concerns: isOfWriteLog },
+  { name: 'killed with logged writes, then accepted', before: killWithLoggedWrites, ...ACCEPTED },
+  { name: 'stopped with emptied slots', before: stopWithEmptiedSlots, concerns: isOfWriteLog },
+  { name: 'stopped with emptied slots, then accepted', before: stopWithEmptiedSlots, ...ACCEPTED },
+  {
+    name: 'logging, then written to, killed and accepted',
+    before: logWrites,
+    async after(trial) {
+      await trial.attempt('a logged write', () => writeAgain(trial));
+      await trial.cluster.killAll();
+    },
+    ...ACCEPTED,
+  },
+];
+
 /** A power failure is a kill for a store that has no page cache. */
-export function situationsOf({ isExact }: { isExact: boolean }): Situation[] {
-  return SITUATIONS.filter(({ crash }) => crash !== 'power failure' || !isExact);
+export function situationsOf({ isExact, hasWriteLogs }: Pick<SweptStore, 'isExact' | 'hasWriteLogs'>): Situation[] {
+  const situations = SITUATIONS.filter(({ crash }) => crash !== 'power failure' || !isExact);
+  return hasWriteLogs ? [...situations, ...WRITE_LOG_SITUATIONS] : situations;
 }

@@ -21,6 +21,7 @@ export interface SweptStore {
   readonly key: UserKey | undefined;
   /** Whether an append is atomic and durable once it is acknowledged. */
   readonly isExact: boolean;
+  readonly hasWriteLogs: boolean;
   /** Opens the store as a starting node does. */
   open(mustExist: boolean): Promise<NodeStore>;
   /** Simulates the loss of the page cache for later starts. */

@@ -114,6 +114,7 @@ async function* runCases(
     if (hasNoChecksum && !isAgedBase(block)) continue;
     for (const damage of damagesOf(store, object, content)) {
       if (hasNoChecksum && (damage.kind !== 'deleted' || damage.attribute !== null)) continue;
+      if (situation.concerns?.(damage, content) === false) continue;
       const name = `${situation.name}: ${describeDamage(damage)}`;
       if (!isChosen(name) || (situation.concernsOnlyLogs && (kind !== 'log' || damage.attribute !== null))) continue;
       // Where no node runs, the saved cluster is all the state.
@@ -170,7 +171,7 @@ async function runCase(
   if (store.kindOf(damage.object) === 'key slot' && trial.errors.length > 0)
     throw new Violation('spare-slot-suffices', trial.errors[0]!);
 
-  await putBack(store, applied);
+  await (situation.repair ? situation.repair(trial, damage) : putBack(store, applied));
   trial.isDamaged = false;
   await trial.inspect('read', 'collect');
   await trial.run('collected');

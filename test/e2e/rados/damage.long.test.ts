@@ -15,7 +15,7 @@ import { run } from '../support/processes.ts';
 import { scrub } from '../support/scrub.ts';
 
 requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
-  // Log 1 is that of a volume, log 8 that of the object index, and log b is sealed.
+  // Log 1 is that of a volume, log 8 that of the object index, log b is sealed, and log 18 has slots.
   it('gives correct data or an error while an object or an attribute is damaged, and loses nothing', async () => {
     const ceph = await sharedCeph();
     await expectOutcomes(() => new SweptRados(ceph), {
@@ -33,6 +33,11 @@ requireTools(CEPH_TOOLS)('the damage sweep on Ceph', () => {
       'killed: attribute epoch of maps/header.1 deleted': 'error',
       'killed right after a flush: maps/journal.8.2 cut by a byte': 'error',
       'killed right after a flush: maps/journal.1.4 cut by a frame': 'torn journal end',
+      'killed with logged writes: maps/writes.18.0 deleted': 'error',
+      'killed with logged writes, then accepted: maps/writes.18.1 flipped in the middle': 'error',
+      'killed with logged writes, then accepted: attribute slots of maps/header.18 flipped at the end': 'error',
+      'stopped with emptied slots, then accepted: attribute slots of maps/header.18 deleted': 'error',
+      'logging, then written to, killed and accepted: maps/writes.18.2 cut by a page': 'error',
     });
   });
 
