@@ -101,7 +101,9 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a write log with little space', () =>
       await reader.close();
     };
     const client = await NbdClient.connect(cluster.uri('disk', 'n1'));
+    await client.write(56 * MIB, expected.fill(1, 56 * MIB, 57 * MIB).subarray(56 * MIB, 57 * MIB));
     const stop = await keepLogging(cluster, client);
+    const objects = await objectsIn(cluster, 'blocksPool');
     for (let offset = PAGE; offset < 48 * MIB; offset += MIB) {
       expected.set(sectorsFor(1, offset, PAGE), offset);
       await client.write(offset, expected.subarray(offset, offset + PAGE));
@@ -109,7 +111,7 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a write log with little space', () =>
     await stop();
     await client.close();
     await cluster.killAll();
-    expect(await objectsIn(cluster, 'blocksPool'), 'only the log has the writes').toHaveLength(1);
+    expect(await objectsIn(cluster, 'blocksPool'), 'only the log has the writes').toEqual(objects);
     await setQuota('max_bytes', PAGE);
     await eventually('the pool is full', isFull);
 

@@ -43,12 +43,13 @@ export function replays(cluster: Cluster): number[] {
 }
 
 /**
- * Zeroes the last pages of a volume with small writes until the returned function is called. The log thus never becomes
+ * Writes zeros to the last pages of a volume until the returned function is called. The log thus never becomes
  * idle, and keeps what other writes add. It resolves when the log takes these writes.
  */
 export async function keepLogging(cluster: Cluster, client: NbdClient): Promise<() => Promise<void>> {
   const before = await slotBytes(cluster);
-  const zeros = new Uint8Array(PAGE);
+  // A longer write of zeros can become a zeroing, which is never logged.
+  const zeros = new Uint8Array(512);
   let isStopped = false;
   const writing = (async () => {
     while (!isStopped) {
