@@ -20,7 +20,7 @@ export async function snapshot(sim: VolumeSimulation, volume: Disk): Promise<voi
   const { served, map } = volume;
   const { life } = sim;
   if (!served || !map || volume.maintained) return;
-  await served.fenceAll().catch((error: unknown) => sim.expected(error, life));
+  await served.fenceAll().catch((error: unknown) => served.revoked || sim.expected(error, life));
   if (life !== sim.life || volume.served !== served || volume.maintained || map.hasUnclean) return;
   volume.maintained = true;
   const end = sim.begin('snapshot');
