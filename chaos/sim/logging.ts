@@ -5,21 +5,29 @@ import { type BudgetedLog, LogBudget } from '../../src/volume/write-log/budget.t
 import { PAGE_BYTES } from '../../src/volume/write-log/frames.ts';
 
 const PLENTY = 1 << 30;
+const QUOTA_OBJECTS = 8;
 
 export interface Logging {
   /** The highest limit of a volume's overlay. */
   readonly limitBytes: number;
   /** Makes the policy log overwrites at any queue depth. */
   readonly isErasureCoded: boolean;
+  /** Limits each log to a few blocks. */
+  readonly hasQuota: boolean;
 }
 
 export function drawLogging(random: Prng): Logging {
-  return { limitBytes: [1, 2, 4, 16, 64][random.below(5)]! * PAGE_BYTES, isErasureCoded: random.chance(0.5) };
+  return {
+    limitBytes: [1, 2, 4, 16, 64][random.below(5)]! * PAGE_BYTES,
+    isErasureCoded: random.chance(0.5),
+    hasQuota: random.chance(0.2),
+  };
 }
 
-export function logSpaceOf({ isErasureCoded }: Logging, isFull: boolean): LogSpace {
+export function logSpaceOf({ isErasureCoded, hasQuota }: Logging, isFull: boolean): LogSpace {
   const free = isFull ? 0 : PLENTY;
-  return { slotBytes: free, slots: free, blockBytes: free, isErasureCoded };
+  const quota = hasQuota && { blockQuota: { bytes: free, objects: QUOTA_OBJECTS } };
+  return { slotBytes: free, slots: free, blockBytes: free, isErasureCoded, ...quota };
 }
 
 /** The budgets of all processes of one run. */
@@ -52,7 +60,7 @@ export class LogBudgets {
     budget.add = (log) => {
       if (!capped.has(log)) {
         const setLimit = log.setLimit.bind(log);
-        log.setLimit = (bytes) => setLimit(Math.min(bytes, this.logging.limitBytes));
+        log.setLimit = (bytes, blocks) => setLimit(Math.min(bytes, this.logging.limitBytes), blocks);
         capped.add(log);
       }
       add(log);
