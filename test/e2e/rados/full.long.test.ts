@@ -95,6 +95,7 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
   daemonTest(
     'serves reads, flushes, removals and changes of owner, and resumes writes when space is freed',
     async () => {
+      await startManager(shared);
       const cluster = await startCluster();
       for (const name of ['disk', 'gone']) await cluster.createVolume(name, '1G', 'n1');
       await cluster.createVolume('never', '1G');

@@ -1,7 +1,13 @@
 /** Each kind of pool that the installed Ceph has, as both pools of a store. `ceph-20` runs this file again. */
 import { execSync } from 'node:child_process';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { type CephCluster, ceph, createErasureCodedPool, createPool } from '../../../chaos/ceph/cluster.ts';
+import {
+  type CephCluster,
+  ceph,
+  createErasureCodedPool,
+  createPool,
+  startManager,
+} from '../../../chaos/ceph/cluster.ts';
 import { newPlace, openAt } from '../../../chaos/ceph/stores.ts';
 import { blockStoreContract } from '../../contract/block-store.ts';
 import { encrypted } from '../../contract/store-support.ts';
@@ -10,6 +16,7 @@ import { findProgram, requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 import { newCluster } from '../support/cluster.ts';
 import { SubPageGuest } from '../support/sub-page-guest.ts';
+import { replays } from '../support/write-log.ts';
 
 const LOAD_MS = 60_000 * Number(process.env['ARCHIPELAGO_TEST_MINUTES'] ?? 0.5);
 const TIMEOUT = { timeout: LOAD_MS + 10 * 60_000 };
@@ -18,7 +25,7 @@ const release = findProgram('ceph-osd') && /version (\d+)/.exec(String(execSync(
 const hasOptimizations = Number(release) >= 20;
 const POOLS = ['replicated', 'erasure-coded', ...(hasOptimizations ? ['optimized'] : [])];
 
-requireTools(CEPH_TOOLS)('pools', () => {
+requireTools([...CEPH_TOOLS, 'ceph-mgr'])('pools', () => {
   let cephCluster: CephCluster;
   const placeIn = (pool: string) => newPlace({ ...cephCluster, user: 'admin', mapsPool: pool, blocksPool: pool });
   const optimize = (pool: string) =>
@@ -29,6 +36,7 @@ requireTools(CEPH_TOOLS)('pools', () => {
     await createPool(cephCluster.confFile, 'replicated');
     for (const pool of POOLS.slice(1)) await createErasureCodedPool(cephCluster.confFile, pool, { overwrites: true });
     if (hasOptimizations) await optimize('optimized');
+    await startManager(cephCluster);
   });
 
   /** Starts a plain and an encrypted cluster in the pool, each with a guest. */
@@ -43,8 +51,10 @@ requireTools(CEPH_TOOLS)('pools', () => {
     };
     const sites = [await start(false), await start(true)];
     return {
-      counts: () => sites.map(({ guest }) => guest.counts),
+      counts: () => sites.map(({ cluster, guest }) => ({ ...guest.counts, replayedFrames: replays(cluster) })),
       run: (durationMs: number) => Promise.all(sites.map(({ guest }) => guest.run(durationMs))),
+      /** It must follow a run before the write logs become idle. */
+      kill: () => Promise.all(sites.map(({ cluster }) => cluster.killAll())),
       /** The restart also empties the caches. */
       async restartAndVerify() {
         for (const { cluster, guest } of sites) {
@@ -80,10 +90,13 @@ requireTools(CEPH_TOOLS)('pools', () => {
     it('keeps sub-page writes, zeroes, trims and snapshots through restarts', TIMEOUT, async ({ annotate }) => {
       const guests = await startGuests(pool);
       await guests.run(LOAD_MS / 2);
+      await guests.kill();
       await guests.restartAndVerify();
       await guests.run(LOAD_MS / 2);
-      await guests.restartAndVerify();
+      await guests.kill();
       await withoutOsd(1, guests.restartAndVerify);
+      await guests.restartAndVerify();
+      for (const { replayedFrames } of guests.counts()) expect(replayedFrames, 'the log is in use').not.toEqual([]);
       await annotate(`plain and encrypted: ${JSON.stringify(guests.counts())}`);
     });
   });
@@ -94,6 +107,7 @@ requireTools(CEPH_TOOLS)('pools', () => {
       const guests = await startGuests('late');
       await guests.run(15_000);
       await Promise.all([guests.run(30_000), optimize('late')]);
+      await guests.kill();
       await guests.restartAndVerify();
       await withoutOsd(2, guests.restartAndVerify);
     });

@@ -33,11 +33,12 @@ export class SubPageGuest {
     const endMs = performance.now() + durationMs;
     return this.attached(VOLUME, async (client) => {
       while (performance.now() < endMs) {
+        // First, so that a run ends with logged writes.
+        if (this.prng.chance(0.1)) await this.snapshot();
         const start = SECTOR * this.prng.below((SIZE - WINDOW) / SECTOR);
         await this.burst(client, start);
         await client.flush();
         expectBytes(await client.read(start, WINDOW), this.content.subarray(start, start + WINDOW));
-        if (this.prng.chance(0.1)) await this.snapshot();
       }
     });
   }
