@@ -19,7 +19,7 @@ import {
   storedJournal,
 } from '../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../objects/index-process.ts';
-import { readStoredWrites } from '../volume/write-log/stored-writes.ts';
+import { readStoredWrites } from '../volume/index.ts';
 
 /** The number of concurrent lookups of block objects or logs. */
 const PARALLEL = 16;

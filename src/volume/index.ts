@@ -44,6 +44,7 @@ export type { GroupRequest } from './snapshots/group-members.ts';
 export { readSnapshot } from './snapshots/reader.ts';
 export { type OwnedVolume, type VolumeStats, Volumes } from './volumes.ts';
 export { LogBudget, type LogStatistics } from './write-log/budget.ts';
+export { readStoredWrites } from './write-log/stored-writes.ts';
 export {
   Client,
   type ClientConnection,

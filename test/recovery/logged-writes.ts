@@ -24,7 +24,14 @@ export async function logWrites(store: BlockStore, map: OpenMap, offsets: readon
   await writeLog.takeOver(undefined);
   // Only a writer makes the budget measure the free space, and until then no write is logged.
   const ignore = () => undefined;
-  budget.add({ isWriting: true, heldBytes: 0, poll: ignore, setLimit: ignore, spaceFreed: ignore });
+  budget.add({
+    blockSizeBytes: 4096,
+    isWriting: true,
+    heldBytes: 0,
+    poll: ignore,
+    setLimit: ignore,
+    spaceFreed: ignore,
+  });
   await nextTurn();
   for (const offset of offsets) {
     const io = new Io(IO_WRITE, offset, 4096, 7);

@@ -72,7 +72,7 @@ export function selectLimit(memoryBytes: number, space: LogSpace, nodes: number,
 }
 
 /** Returns how many blocks may have logged data in each writer. A quota can charge a whole block for one sector. */
-export function selectBlockLimit({ blockQuota }: LogSpace, nodes: number, writers: number, blockSizeBytes: number) {
+function selectBlockLimit({ blockQuota }: LogSpace, nodes: number, writers: number, blockSizeBytes: number) {
   if (blockQuota === undefined) return Number.POSITIVE_INFINITY;
   return Math.floor((Math.min(blockQuota.bytes / blockSizeBytes, blockQuota.objects) * SPACE_PART) / nodes / writers);
 }
