@@ -98,6 +98,8 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
       await startManager(shared);
       const cluster = await startCluster();
       for (const name of ['disk', 'gone']) await cluster.createVolume(name, '1G', 'n1');
+      // Its last client detaches just before all nodes are killed, and may then still count as its writer.
+      await cluster.json('volume', 'writers', 'disk', 'many');
       await cluster.createVolume('never', '1G');
       await cluster.createVolume('busy', '64M', 'n1');
       const before = await NbdClient.connect(cluster.uri('disk', 'n1'));
@@ -120,7 +122,8 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('a full Ceph', () => {
       expectBytes(await guest.read(0, 65536), pattern(0, 65536));
       await guest.write(0, pattern(10, 65536));
       await guest.trim(BLOCK_BYTES, BLOCK_BYTES);
-      const refused = expectCode(guest.write(100 * BLOCK_BYTES, pattern(9, 4096)), 'no-space');
+      // Too large for the write log, which may still accept small writes just after the store has become full.
+      const refused = expectCode(guest.write(100 * BLOCK_BYTES, pattern(9, 65536)), 'no-space');
       // The following runs while that write waits.
       expectBytes(await guest.read(100 * BLOCK_BYTES, 4096), new Uint8Array(4096));
       await guest.flush();
