@@ -63,8 +63,8 @@ export default defineConfig({
     sequence: { sequencer: Sequencer },
     env: { PATH },
     // These timeouts only detect hangs. The machine may be busy.
-    testTimeout: 8 * 60_000,
-    hookTimeout: 8 * 60_000,
+    testTimeout: 15 * 60_000,
+    hookTimeout: 15 * 60_000,
     projects: [
       ...tier('fast', FAST, { isolate: false }),
       ...tier('system', SYSTEM),

@@ -9,6 +9,7 @@ import { run } from '../../chaos/process/programs.ts';
 import { PREVIOUS_LEVEL, previousRelease } from '../../chaos/process/released.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import { type Applied, applyLogs } from '../support/apply-logs.ts';
+import { runsInTier } from '../support/long-only.ts';
 import { neverSucceeding, randomLogs } from './random-logs.ts';
 
 /** Returns the logs and their outcomes. They start at the level `from`, and end at that of the previous release. */
@@ -34,5 +35,5 @@ it('logs in which every command succeeds produce equal results and states', asyn
 
 // Every cluster begins at level 1, and the previous upgrade may be unfinished.
 it.each([1, PREVIOUS_LEVEL - 1, PREVIOUS_LEVEL])('random logs from level %i do so too', async (level) => {
-  await expectEqualOutcomes(level, { numRuns: 40 });
+  await expectEqualOutcomes(level, { numRuns: runsInTier(40) });
 });

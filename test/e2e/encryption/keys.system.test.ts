@@ -162,7 +162,7 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     );
   });
 
-  it('create no cluster if they are unusable, and do not encrypt an existing one', async () => {
+  longOnly(it)('create no cluster if they are unusable, and do not encrypt an existing one', async () => {
     const cluster = await newCluster();
     cluster.isEncrypted = false;
     const up = (...args: string[]) => cluster.cli(['up', '--nodes', '1', '--detach', '--key-file', ...args]);

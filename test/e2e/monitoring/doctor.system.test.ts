@@ -1,6 +1,7 @@
 /** `archipelago doctor` on real daemons. The slower conditions are in doctor-faults and doctor-ceph. */
 import { chmodSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import { startCluster } from '../support/cluster.ts';
 import { applyRemedy, finding, problems } from '../support/doctor.ts';
 import { run } from '../support/processes.ts';
@@ -32,7 +33,7 @@ it('finds nothing in a healthy cluster, and then open sockets, a low file limit 
   ]);
 });
 
-it('finds a missing backup mount before any run, and a split group', async () => {
+longOnly(it)('finds a missing backup mount before any run, and a split group', async () => {
   const cluster = await startCluster({ nodes: 1, store: 'file' });
   const target = `${cluster.directory}/backups`;
   await cluster.json('account', 'create', 'demo');

@@ -1,12 +1,28 @@
 /** The OpenStack drivers from their wheel, with the real Cinder, os-brick, glance_store and Nova, on three nodes. */
 import { expect, it } from 'vitest';
+import { IS_LONG_TIER } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { OPENSTACK_TOOLS, runWithOpenStack } from '../support/openstack.ts';
+
+/** CI has one scenario for each kind of resource. The long tier adds their variants and races. */
+const MAIN_TESTS = [
+  'test_volumes.Volumes.test_lifecycle',
+  'test_volumes.Volumes.test_backs_up_an_attached_volume_and_restores_over_other_data',
+  'test_volumes.Types.test_limits_follow_the_type_and_the_size',
+  'test_volumes.Groups.test_consistent',
+  'test_volumes.Existing.test_manages_and_unmanages',
+  'test_attachments.Attachments.test_live_migration_moves_the_open_and_the_ownership',
+  'test_attachments.Attachments.test_evacuation_fences_the_old_guest_for_good',
+  'test_images.FromImage.test_a_raw_image_is_not_copied',
+  'test_images.ToImage.test_copies_nothing_if_glance_allows_locations',
+  'test_api',
+  'test_store',
+];
 
 const SCRIPT = `
 python3 -m zipfile --extract /opt/packages/*.whl /usr/lib/python3/dist-packages
 python3 -W ignore check_nova.py
-python3 -W ignore . discover || { grep -E ' (ERROR|WARNING) (archipelago|oslo_messaging.* Exception)' /tmp/cinder.log; exit 1; }
+python3 -W ignore . ${IS_LONG_TIER ? 'discover' : MAIN_TESTS.join(' ')} || { grep -E ' (ERROR|WARNING) (archipelago|oslo_messaging.* Exception)' /tmp/cinder.log; exit 1; }
 `;
 
 requireTools([...OPENSTACK_TOOLS, 'openstack'])('the OpenStack drivers', () => {

@@ -291,7 +291,7 @@ longOnly(it)(
   },
 );
 
-it('lets an upgrade repair an installation that has found a port in use', TIMEOUT, async () => {
+longOnly(it)('lets an upgrade repair an installation that has found a port in use', TIMEOUT, async () => {
   const { fake, home, node, members } = await startSite();
   const { address } = fake.nodes.get('voter')!;
   const other = createServer().listen(7003, address);

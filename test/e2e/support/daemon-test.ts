@@ -2,7 +2,7 @@
 import { it } from 'vitest';
 
 /** Allows for a busy machine. */
-const TIMEOUT_MS = 8 * 60_000;
+const TIMEOUT_MS = 15 * 60_000;
 
 export function daemonTest(name: string, body: () => Promise<void>): void {
   it(name, { timeout: TIMEOUT_MS }, body);

@@ -1,4 +1,4 @@
-/** The damage that only the findings of a scrub show. `healed-blocks.system.test.ts` covers the damage record. */
+/** The damage that only the findings of a scrub show. `healed-blocks.long.test.ts` covers the damage record. */
 import { expect, it, vi } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { withDamage } from '../../../src/objects/scrub/findings.ts';

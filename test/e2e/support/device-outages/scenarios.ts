@@ -218,11 +218,11 @@ async function outliveUpgrade(setting: Setting): Promise<void> {
 
 export const MAIN_SCENARIOS = {
   'keeps every byte through a full store and a missing node': surviveOutages,
-  'ends its wait with a forced unmap while the node is missing': endWaitWithoutNode,
-  'has its closed files in the snapshots that another node takes': syncFromOtherNode,
 };
 
 export const VARIANTS = {
+  'ends its wait with a forced unmap while the node is missing': endWaitWithoutNode,
+  'has its closed files in the snapshots that another node takes': syncFromOtherNode,
   'refuses a plain unmap in bounded time, and keeps the writes': refusePlainUnmap,
   'ends its wait for a frozen node, and for space while it is in use': endOtherWaits,
   'waits for a displaced store and a lost quorum, with an owner of version 0.7.0': surviveClusterOutages,

@@ -1,6 +1,5 @@
 /** Folder links and `account reset`, with real daemons and the CLI. */
 import { expect } from 'vitest';
-import { longOnly } from '../../support/long-only.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
 import { type Reader, startReader } from '../support/reader.ts';
@@ -27,7 +26,7 @@ daemonTest("a tenant's confirmed reset ends the old key and a folder link", asyn
   await reader.type(`archipelago share ls # fails\nST_KEY=${key} archipelago share ls`);
 });
 
-longOnly(daemonTest)("a restore of an earlier run lists its links, and keeps an operator's later reset", async () => {
+daemonTest("a restore of an earlier run lists its links, and keeps an operator's later reset", async () => {
   const [lost, next] = [await newSite(), await newSite()];
   const target = `${lost.home}/backups --key-file ${lost.home}/backup.key`;
   for (const account of ['leaked', 'intact']) await publish(lost, account);

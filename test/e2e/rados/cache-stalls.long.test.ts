@@ -4,7 +4,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { it } from 'vitest';
 import { STALLING_DISK_TOOLS } from '../../../chaos/process/stalling-disk.ts';
 import { Prng } from '../../../src/base/index.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { upArguments } from '../support/cluster.ts';
@@ -65,14 +64,11 @@ requireTools([...CEPH_TOOLS, ...STALLING_DISK_TOOLS, 'mkfs.xfs'])('a stalled cac
   });
 
   for (const type of ['ext4', 'xfs'] as const)
-    longOnly(it)(
-      `delays no request in 25 stalls of ${type}, at random moments and just after a mount`,
-      { timeout: 1_800_000 },
-      async () => {
-        const node = await start(type);
-        const random = new Prng(1);
-        for (let count = 0; count < 25; count++)
-          await (count % 5 === 0 ? stallAfterMount : stallUnderLoad)(node, random);
-      },
-    );
+    it(`delays no request in 25 stalls of ${type}, at random moments and just after a mount`, {
+      timeout: 1_800_000,
+    }, async () => {
+      const node = await start(type);
+      const random = new Prng(1);
+      for (let count = 0; count < 25; count++) await (count % 5 === 0 ? stallAfterMount : stallUnderLoad)(node, random);
+    });
 });

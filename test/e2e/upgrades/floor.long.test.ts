@@ -6,7 +6,6 @@ import { nodePaths } from '../../../src/daemon/layout.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { FLOOR_LEVEL } from '../../../src/registry/levels.ts';
 import { prepareDirectory } from '../../../src/setup/local/directory.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { type Cluster, newCluster } from '../support/cluster.ts';
 import { runToEnd } from '../support/processes.ts';
@@ -69,7 +68,7 @@ async function expectRemovalEndsWait(sample: string): Promise<void> {
 requireTools(['tar'])('a cluster below the floor', () => {
   it('waits for a lost member, names it, and serves after its removal', () => expectRemovalEndsWait('0.6.0'));
 
-  longOnly(describe)('of any release', () => {
+  describe('of any release', () => {
     it.each(['0.1.0', '0.3.0', '0.4.0'])('serves after the removal of a lost member of %s', expectRemovalEndsWait);
 
     it.each(['0.1.0', '0.6.0'])('is recovered from one node of %s', async (sample) => {

@@ -4,7 +4,6 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeAll, expect } from 'vitest';
 import { Machine } from '../../../chaos/process/qemu/machine.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo } from '../support/clients.ts';
 import { shareCluster, startCluster } from '../support/cluster.ts';
@@ -75,63 +74,51 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     host.config['archipelago-socket'] = socket;
   });
 
-  longOnly(daemonTest)(
-    'gives a prefix to one storage of one Proxmox cluster, until an operator adopts it',
-    async () => {
-      const first = await addStorage();
-      const { storage } = first;
-      const disk = await first.allocate(100, 1024);
-      await first.call('volume_snapshot', disk, 's');
-      const machine = await first.start(100, disk);
-      await machine.io('write -P 1 0 4k');
+  daemonTest('gives a prefix to one storage of one Proxmox cluster, until an operator adopts it', async () => {
+    const first = await addStorage();
+    const { storage } = first;
+    const disk = await first.allocate(100, 1024);
+    await first.call('volume_snapshot', disk, 's');
+    const machine = await first.start(100, disk);
+    await machine.io('write -P 1 0 4k');
 
-      // This one has a storage of its own, and a copy of the first one's configuration.
-      const other = await new ProxmoxHost(cluster(), 'n1', storage, { 'archipelago-prefix': `${storage}-b` }).add();
-      const second = new ProxmoxHost(cluster(), 'n1', storage, first.config, other.clusterDirectory);
-      const calls = [
-        ['on_add_hook'],
-        ['activate_storage'],
-        ['list_images', 100],
-        ['alloc_image', 100, 'raw', null, 4],
-        ['clone_image', disk, 101, 's'],
-        ['rename_volume', disk, 101, null],
-        ['volume_resize', disk, 2 * MIB, 0],
-        ['qemu_blockdev_options', disk, '10.0', {}],
-        ['volume_export', { write: join(second.directory, 'stream') }, disk, 'raw+size'],
-        ['volume_import', { read: '/dev/null' }, 'vm-1-a', 'raw+size'],
-        ...['free_image', 'create_base', 'activate_volume', 'map_volume', 'volume_size_info'].map((name) => [
-          name,
-          disk,
-        ]),
-        ...['volume_snapshot', 'volume_snapshot_rollback', 'volume_snapshot_delete'].map((name) => [name, disk, 's']),
-      ] as [string, ...unknown[]][];
-      for (const call of calls) expect(await errorOf(second, ...call), call[0]).toContain('of another Proxmox cluster');
-      expect(await second.call('status')).toEqual(INACTIVE);
-      await second.call('on_delete_hook');
+    // This one has a storage of its own, and a copy of the first one's configuration.
+    const other = await new ProxmoxHost(cluster(), 'n1', storage, { 'archipelago-prefix': `${storage}-b` }).add();
+    const second = new ProxmoxHost(cluster(), 'n1', storage, first.config, other.clusterDirectory);
+    const calls = [
+      ['on_add_hook'],
+      ['activate_storage'],
+      ['list_images', 100],
+      ['alloc_image', 100, 'raw', null, 4],
+      ['clone_image', disk, 101, 's'],
+      ['rename_volume', disk, 101, null],
+      ['volume_resize', disk, 2 * MIB, 0],
+      ['qemu_blockdev_options', disk, '10.0', {}],
+      ['volume_export', { write: join(second.directory, 'stream') }, disk, 'raw+size'],
+      ['volume_import', { read: '/dev/null' }, 'vm-1-a', 'raw+size'],
+      ...['free_image', 'create_base', 'activate_volume', 'map_volume', 'volume_size_info'].map((name) => [name, disk]),
+      ...['volume_snapshot', 'volume_snapshot_rollback', 'volume_snapshot_delete'].map((name) => [name, disk, 's']),
+    ] as [string, ...unknown[]][];
+    for (const call of calls) expect(await errorOf(second, ...call), call[0]).toContain('of another Proxmox cluster');
+    expect(await second.call('status')).toEqual(INACTIVE);
+    await second.call('on_delete_hook');
 
-      expect(await other.allocate(100, 1024)).toBe(disk);
-      await other.io(disk, 'read -P 0 0 4k');
-      await other.call('free_image', disk);
-      const alias = new ProxmoxHost(
-        cluster(),
-        'n1',
-        'alias',
-        { 'archipelago-prefix': storage },
-        first.clusterDirectory,
-      );
-      expect(await errorOf(alias, 'on_add_hook')).toContain(`the storage '${storage}' of this Proxmox cluster`);
+    expect(await other.allocate(100, 1024)).toBe(disk);
+    await other.io(disk, 'read -P 0 0 4k');
+    await other.call('free_image', disk);
+    const alias = new ProxmoxHost(cluster(), 'n1', 'alias', { 'archipelago-prefix': storage }, first.clusterDirectory);
+    expect(await errorOf(alias, 'on_add_hook')).toContain(`the storage '${storage}' of this Proxmox cluster`);
 
-      expect((await adopt(second, 'yes')).error).toContain(`guests may be using the disk ${disk}`);
-      await first.stop(machine, disk);
-      expect((await adopt(second, 'yes')).arguments).toEqual([null, {}]);
-      await second.io(disk, 'read -P 1 0 4k');
-      expect(await errorOf(first, 'free_image', disk)).toContain('of another Proxmox cluster');
+    expect((await adopt(second, 'yes')).error).toContain(`guests may be using the disk ${disk}`);
+    await first.stop(machine, disk);
+    expect((await adopt(second, 'yes')).arguments).toEqual([null, {}]);
+    await second.io(disk, 'read -P 1 0 4k');
+    expect(await errorOf(first, 'free_image', disk)).toContain('of another Proxmox cluster');
 
-      await second.start(100, disk);
-      expect((await adopt(first, 'force')).error).toBeUndefined();
-      expect(await first.list()).toEqual([disk]);
-    },
-  );
+    await second.start(100, disk);
+    expect((await adopt(first, 'force')).error).toBeUndefined();
+    expect(await first.list()).toEqual([disk]);
+  });
 
   daemonTest('lets one of several simultaneous claims win, and frees only an empty prefix', async () => {
     const hosts = Array.from({ length: 4 }, () => new ProxmoxHost(cluster(), 'n1', 'contested'));
@@ -180,7 +167,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     }
   });
 
-  longOnly(daemonTest)('completes each call that is repeated after the loss of any response', async () => {
+  daemonTest('completes each call that is repeated after the loss of any response', async () => {
     const host = await addStorage();
     const node = await interpose(host);
     // The disk vm-N-disk-0 has the snapshot `old`, and the result is what remains of the guests N and N + 1.
@@ -310,56 +297,51 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     await host.io(disk, 'read -P 1 0 4k', 'read -P 2 4k 4k');
   });
 
-  longOnly(daemonTest)(
-    'defers a removal that is interrupted at any step, and keeps what an operator keeps',
-    async () => {
-      const host = await addStorage({});
-      const node = await interpose(host);
-      const nameOf = (disk: string) => `${host.storage}.${disk}`;
-      const isChange = (request: string) => !request.startsWith('GET');
-      const ids: Record<string, string> = {};
-      // The removal is refused, and the process is killed after the label or the rename.
-      for (const [vmid, changes] of [1, 2, 2, 2].entries()) {
-        const disk = await host.allocate(100 + vmid, 1024);
-        await host.call('volume_snapshot', disk, 's');
-        ids[disk] = `id:${(await cluster().info(nameOf(disk))).id}`;
-        node.requests.length = 0;
-        node.faultOf = (request) =>
-          request.startsWith('DELETE') || node.requests.slice(0, -1).filter(isChange).length > changes
-            ? 'refuse'
-            : null;
-        expect(await errorOf(host, 'free_image', disk)).toBeDefined();
-        node.faultOf = () => null;
-      }
-      const [labelled, pending, renamed, guarded] = Object.keys(ids) as [string, string, string, string];
-      expect(await host.list()).toEqual([labelled]);
-      await cluster().json('volume', 'rename', ids[renamed]!, nameOf(renamed));
-      await cluster().json('volume', 'protect', ids[guarded]!);
-
-      node.faultOf = (request) => (request.startsWith(`DELETE /v1/volumes/${ids[pending]}`) ? 'refuse' : null);
-      await eventually('the last step has failed', async () => {
-        await host.call('status');
-        return 'archipelago/removing' in (await cluster().info(ids[pending]!)).labels;
-      });
+  daemonTest('defers a removal that is interrupted at any step, and keeps what an operator keeps', async () => {
+    const host = await addStorage({});
+    const node = await interpose(host);
+    const nameOf = (disk: string) => `${host.storage}.${disk}`;
+    const isChange = (request: string) => !request.startsWith('GET');
+    const ids: Record<string, string> = {};
+    // The removal is refused, and the process is killed after the label or the rename.
+    for (const [vmid, changes] of [1, 2, 2, 2].entries()) {
+      const disk = await host.allocate(100 + vmid, 1024);
+      await host.call('volume_snapshot', disk, 's');
+      ids[disk] = `id:${(await cluster().info(nameOf(disk))).id}`;
+      node.requests.length = 0;
+      node.faultOf = (request) =>
+        request.startsWith('DELETE') || node.requests.slice(0, -1).filter(isChange).length > changes ? 'refuse' : null;
+      expect(await errorOf(host, 'free_image', disk)).toBeDefined();
       node.faultOf = () => null;
-      const trash = async () =>
-        (await trashOf(cluster(), host.storage)).map((name) => name.replace(/^removed-\d+\./, ''));
-      await eventually('the removal is complete', async () => {
-        await host.call('status');
-        return (await trash()).includes(pending);
-      });
-      await host.call('status');
-      expect((await trash()).sort()).toEqual([pending, `${pending}@s`]);
-      for (const disk of [labelled, renamed]) {
-        await host.io(disk, 'write 0 4k');
-        expect(Object.keys((await cluster().info(nameOf(disk))).labels)).toEqual(['proxmox/prefix', 'proxmox/vmid']);
-        await host.call('free_image', disk);
-      }
-      expect((await host.try('on_delete_hook')).stderr).toContain('its removals are pending');
-    },
-  );
+    }
+    const [labelled, pending, renamed, guarded] = Object.keys(ids) as [string, string, string, string];
+    expect(await host.list()).toEqual([labelled]);
+    await cluster().json('volume', 'rename', ids[renamed]!, nameOf(renamed));
+    await cluster().json('volume', 'protect', ids[guarded]!);
 
-  longOnly(daemonTest)('frees the name of a removed disk whose device another program has open', async () => {
+    node.faultOf = (request) => (request.startsWith(`DELETE /v1/volumes/${ids[pending]}`) ? 'refuse' : null);
+    await eventually('the last step has failed', async () => {
+      await host.call('status');
+      return 'archipelago/removing' in (await cluster().info(ids[pending]!)).labels;
+    });
+    node.faultOf = () => null;
+    const trash = async () =>
+      (await trashOf(cluster(), host.storage)).map((name) => name.replace(/^removed-\d+\./, ''));
+    await eventually('the removal is complete', async () => {
+      await host.call('status');
+      return (await trash()).includes(pending);
+    });
+    await host.call('status');
+    expect((await trash()).sort()).toEqual([pending, `${pending}@s`]);
+    for (const disk of [labelled, renamed]) {
+      await host.io(disk, 'write 0 4k');
+      expect(Object.keys((await cluster().info(nameOf(disk))).labels)).toEqual(['proxmox/prefix', 'proxmox/vmid']);
+      await host.call('free_image', disk);
+    }
+    expect((await host.try('on_delete_hook')).stderr).toContain('its removals are pending');
+  });
+
+  daemonTest('frees the name of a removed disk whose device another program has open', async () => {
     const host = await addStorage({});
     const disk = await host.allocate(100, 1024);
     await qemuIo(await host.activate(disk), 'write -P 1 0 4k');
@@ -393,7 +375,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     });
   });
 
-  longOnly(daemonTest)('follows a volume that an operator has replaced or unmapped', async () => {
+  daemonTest('follows a volume that an operator has replaced or unmapped', async () => {
     const host = await addStorage({ 'archipelago-devices': 1 });
     const [disk, other] = [await host.allocate(100, 1024), await host.allocate(101, 1024)];
     await host.io(other, 'write -P 2 0 4k');
@@ -409,7 +391,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     expect([await host.mapped(), host.links()]).toEqual([[], []]);
   });
 
-  longOnly(daemonTest)('gives up on a stalled node within seconds, and still unmaps devices', async () => {
+  daemonTest('gives up on a stalled node within seconds, and still unmaps devices', async () => {
     const host = await addStorage({ 'archipelago-devices': 1 });
     const disk = await host.allocate(100, 1024);
     await host.activate(disk);
@@ -428,7 +410,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     expect(await host.mapped()).toEqual([]);
   });
 
-  longOnly(daemonTest)('repeats a snapshot whose request has stalled', async () => {
+  daemonTest('repeats a snapshot whose request has stalled', async () => {
     const host = await addStorage();
     const disk = await host.allocate(100, 1024);
     const node = await interpose(host);
@@ -438,7 +420,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     expect([attempts(), await volumesOf(cluster(), host.storage)]).toEqual([2, [disk, `${disk}@s`]]);
   });
 
-  longOnly(daemonTest)('removes a disk while the host of its device is frozen', async () => {
+  daemonTest('removes a disk while the host of its device is frozen', async () => {
     const three = await startCluster();
     const first = await new ProxmoxHost(three, 'n1', 'pve').add();
     const second = first.peer(three, 'n2');
@@ -460,7 +442,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     });
   });
 
-  longOnly(daemonTest)('recovers a guest after its host has failed, and is inactive without a quorum', async () => {
+  daemonTest('recovers a guest after its host has failed, and is inactive without a quorum', async () => {
     const three = await startCluster();
     const first = await new ProxmoxHost(three, 'n1', 'pve', { 'archipelago-devices': 0 }).add();
     const second = first.peer(three, 'n2');

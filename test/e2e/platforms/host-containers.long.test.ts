@@ -5,7 +5,6 @@ import { expect, it } from 'vitest';
 import { bridgeAddress, buildTools, HostContainer, makeHostImage } from '../../../chaos/containers/host.ts';
 import { glusterStore } from '../../../chaos/containers/stores.ts';
 import { FAULTS_A_MINUTE, torture } from '../../../chaos/containers/torture.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { atTestEnd } from '../support/processes.ts';
 import { CONTAINER_HOST_TOOLS, expectCleanSoak } from '../support/soak.ts';
@@ -20,7 +19,7 @@ requireTools(CONTAINER_HOST_TOOLS)('nodes on separate hosts', () => {
     expect(counts).toMatchObject({ 'isolated-owner': 1, 'killed-host': 1 });
   });
 
-  longOnly(it)('see the configured network latency', async () => {
+  it('see the configured network latency', async () => {
     await makeHostImage(atTestEnd);
     const host = await HostContainer.start(atTestEnd, {
       tools: await buildTools(atTestEnd),

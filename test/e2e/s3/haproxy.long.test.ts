@@ -6,7 +6,6 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { indexOwner } from '../../../chaos/process/file-service.ts';
 import type { TopView } from '../../../src/gateway/cli/top/view.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { HAPROXY_TOOLS, startBalancedCluster } from '../support/haproxy.ts';
 import { atTestEnd, run } from '../support/processes.ts';
@@ -73,20 +72,16 @@ requireTools([...HAPROXY_TOOLS, 'aws'])('behind HAProxy', () => {
     await withWorkload(site, 'busy', () => expect.poll(top, { timeout: 120_000 }).toMatchObject(expected));
   });
 
-  longOnly(it)(
-    'the SDK sees no error while a node is cut off, returns, or is killed',
-    OPTIONS,
-    async ({ annotate }) => {
-      const site = await startBalancedCluster();
-      for (const from of ['nodes', 'everything'] as const) {
-        await annotate(await survive(site, `cut-from-${from}`, (node) => site.cutOff(node, from)));
-        await withWorkload(site, `back-to-${from}`, () => site.reconnect().then(() => untilServing(site)));
-      }
-      await annotate(await survive(site, 'killed', (node) => site.cluster.kill(node)));
-    },
-  );
+  it('the SDK sees no error while a node is cut off, returns, or is killed', OPTIONS, async ({ annotate }) => {
+    const site = await startBalancedCluster();
+    for (const from of ['nodes', 'everything'] as const) {
+      await annotate(await survive(site, `cut-from-${from}`, (node) => site.cutOff(node, from)));
+      await withWorkload(site, `back-to-${from}`, () => site.reconnect().then(() => untilServing(site)));
+    }
+    await annotate(await survive(site, 'killed', (node) => site.cluster.kill(node)));
+  });
 
-  longOnly(it)('awscli completes large transfers while a node is killed', OPTIONS, async () => {
+  it('awscli completes large transfers while a node is killed', OPTIONS, async () => {
     const { cluster, asClient, endpoint, expectServers } = await startBalancedCluster();
     const aws = (...args: string[]) =>
       run('nsenter', [...asClient, '/usr/bin/aws', '--endpoint-url', endpoint, ...args], {
