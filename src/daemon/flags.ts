@@ -3,8 +3,14 @@
  * of that, and a data process keeps its buffers off the heap. Measured: 115 instead of 185 MiB for an idle node.
  */
 export const CONTROL_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=2'];
+/** The launcher's faster resolution of modules, which saves a child process a quarter of its start. */
+const RESOLVE_QUICKLY = `--import=${new URL('../../bin/resolve.js', import.meta.url).href}`;
 /** V8 also lets the old generation grow to four times its live size. */
-export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4', '--heap-growing-percent=60'];
+export const DATA_NODE_FLAGS: readonly string[] = [
+  RESOLVE_QUICKLY,
+  '--max-semi-space-size=4',
+  '--heap-growing-percent=60',
+];
 /**
  * A request runs hundreds of small functions once each. By default V8 optimizes them only after tens of thousands of
  * requests, which take an eighth more CPU time until then.
@@ -12,6 +18,7 @@ export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4', '-
 const OPTIMIZE_EARLY = '--invocation-count-for-turbofan=700';
 /** The index process retains the changes since the last checkpoint, and allocates much for each request. */
 export const INDEX_NODE_FLAGS: readonly string[] = [
+  RESOLVE_QUICKLY,
   '--max-semi-space-size=16',
   '--no-parallel-scavenge',
   OPTIMIZE_EARLY,
@@ -22,6 +29,7 @@ export const INDEX_NODE_FLAGS: readonly string[] = [
  * that grows only by promotion is never collected.
  */
 export const OBJECT_NODE_FLAGS: readonly string[] = [
+  RESOLVE_QUICKLY,
   '--max-semi-space-size=16',
   '--no-parallel-scavenge',
   OPTIMIZE_EARLY,
