@@ -47,8 +47,12 @@ export function removeVolume(
       if (error instanceof ArchipelagoError && ['corrupt', 'not-found', 'no-space'].includes(error.code)) return null;
       throw error;
     });
-    // The count must include the blocks that have only logged data.
-    if (served?.writeLog) await served.writeLog.suspend();
+    if (served?.writeLog) {
+      // A removal that will be refused must not drain the log of a running guest.
+      refuseClients(volume.record, volume.clients + otherClients());
+      // The count must include the blocks that have only logged data.
+      await served.writeLog.suspend();
+    }
     const blocks = served?.pages.blocks ?? null;
     if (served === null) {
       await volume.whileUnserved(async () => {
