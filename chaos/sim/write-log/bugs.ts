@@ -25,9 +25,11 @@ interface Inside extends Pick<WriteLog, keyof WriteLog> {
     failed(frame: SentFrame, error: ArchipelagoError): void;
   };
   readonly homes: { write(block: LoggedBlock, pieces: Piece[], evenWhenFull: boolean): Outcome };
-  cancel(ranges: Range[]): Outcome;
-  writeEdgesHome(range: Range): Outcome;
-  cancelHomeRecords(range: Range): Outcome;
+  readonly cancels: {
+    cancel(ranges: Range[]): Outcome;
+    writeEdgesHome(range: Range): Outcome;
+    cancelHomeRecords(range: Range): Outcome;
+  };
 }
 
 interface Bug extends PlantedBug {
@@ -113,10 +115,10 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
     wrap(log, 'isLocked', (run) => (range) => range instanceof VolumeIo && run(range)),
   ),
   bug('failed-change-cancels-all', 'a failed change in place cancels its whole range', 5, 'no-lost-write', (log) => {
-    log.cancelHomeRecords = (range) => log.cancel([range]);
+    log.cancels.cancelHomeRecords = (range) => log.cancels.cancel([range]);
   }),
   bug('failed-change-cancels-nothing', 'a failed change in place appends no cancel', 143, 'stable-reads', (log) => {
-    log.cancelHomeRecords = async () => null;
+    log.cancels.cancelHomeRecords = async () => null;
   }),
   bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 23, 'no-lost-write', (log) => {
     changeFrames(log, () => ({ confirmed: 0 }));
@@ -129,7 +131,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
     }),
   ),
   bug('cancels-split-sector', 'a split sector is cancelled before it is home', 2, 'no-lost-write', (log) => {
-    log.writeEdgesHome = async () => null;
+    log.cancels.writeEdgesHome = async () => null;
   }),
   bug('keeps-damaged-slots', 'a salvaged slot counts as empty', 3, 'corrupt', ({ slots }) =>
     wrap(slots, 'salvage', (run) => async (codec) => {

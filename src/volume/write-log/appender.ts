@@ -12,7 +12,7 @@ import { type Frame, type FrameCodec, PAGE_BYTES, RECORD_HEADER_BYTES } from './
 import type { Slots } from './slots.ts';
 
 export const FRAMES_IN_FLIGHT = 4;
-/** How long a frame waits for the writes that clients send in response to acknowledgements. */
+/** How long a frame waits for the next write of a burst, or for those that follow acknowledgements. */
 const GATHER_MS = 0.2;
 /** Bounds that wait where the clock does not advance between turns of the event loop. */
 const GATHER_TURNS = 100;
@@ -52,6 +52,9 @@ export class Appender {
   private awaitedRecords = 0;
   private gatherUntilMs = 0;
   private gatherTurns = 0;
+  /** The records of the latest *burst*: those that arrive at an idle log, until its first frame is stored. */
+  private burstRecords = 0;
+  private isInBurst = false;
 
   constructor(owner: AppenderOwner, options: AppenderOptions) {
     this.owner = owner;
@@ -70,6 +73,13 @@ export class Appender {
 
   /** Queues a write, or a cancel, which has no data. */
   add(record: VolumeIo): void {
+    if (this.isIdle) {
+      // A client that waits for all its writes, as before a flush, tends to send the same number again.
+      this.awaitedRecords = this.burstRecords;
+      this.burstRecords = 0;
+      this.isInBurst = true;
+    }
+    if (this.isInBurst && ++this.burstRecords < this.awaitedRecords) this.startWaiting();
     this.queue.push(record);
     this.queued++;
     this.schedule();
@@ -139,6 +149,7 @@ export class Appender {
   private stored(frame: SentFrame): void {
     frame.isStored = true;
     if (frame !== this.inFlight[0]) return;
+    this.isInBurst = false;
     this.gather();
     for (let next: SentFrame | undefined = frame; next?.isStored; next = this.inFlight[0]) {
       this.inFlight.shift();
@@ -154,6 +165,10 @@ export class Appender {
     for (const { records } of this.inFlight) outstanding += records.length;
     const expected = this.queued + (this.inFlight[0]?.records.length ?? 0);
     this.awaitedRecords = Math.min(expected, Math.floor(outstanding / FRAMES_IN_FLIGHT));
+    this.startWaiting();
+  }
+
+  private startWaiting(): void {
     this.gatherUntilMs = this.options.clock.nowMs() + GATHER_MS;
     this.gatherTurns = GATHER_TURNS;
   }

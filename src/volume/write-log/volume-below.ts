@@ -1,4 +1,4 @@
-import type { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { Piece } from './overlay.ts';
 
@@ -25,4 +25,12 @@ export interface VolumeBelow {
    * I/O, and must not wait for free space.
    */
   writeHome(block: number, pieces: readonly Piece[], evenWhenFull: boolean): Promise<void>;
+}
+
+/** Resolves to the error of the I/O, or to null. */
+export function executeBelow(below: VolumeBelow, io: VolumeIo): Promise<ArchipelagoError | null> {
+  return below.execute(io).then(
+    () => null,
+    (error: unknown) => ArchipelagoError.from(error, `I/O at byte ${io.offset}`),
+  );
 }

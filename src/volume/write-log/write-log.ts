@@ -2,37 +2,27 @@
  * The write log of one ownership of a volume (ADR 79). A small write is *logged*: it is acknowledged once its frame is
  * applied, stays in the *overlay*, and goes *home* to the volume below later. Other changes are made *in place*.
  *
- * A replay would undo a change in place that overlaps a record. Such a change therefore:
- *
- * 1. locks its range against reads, changes and write-homes, and waits for the write-homes in flight;
- * 2. changes the volume below;
- * 3. appends a cancel: for its whole range, or after an error only for the records that are home;
- * 4. unlocks the range and responds.
- *
- * Records have whole sectors. A change that splits a sector locks and cancels all of it, and first writes it home.
- *
  * Invariant: the volume's content is the volume below, with the frames from the stored `start` on applied in order.
  * Acknowledgements and reads reflect only that content, and overlapping changes take effect in their order of arrival.
  */
-import { ArchipelagoError, type BufferPool, type Clock, SECTOR_BYTES, type Timer } from '../../base/index.ts';
+import { ArchipelagoError, type BufferPool, type Clock, type Timer } from '../../base/index.ts';
 import type { RecordCipher, SlotStore } from '../../blocker/index.ts';
-import { abandonedError, IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
+import { abandonedError, IO_READ, IO_WRITE, type VolumeIo } from '../device.ts';
 import { IoQueue } from '../io-queue.ts';
 import { Appender, FRAMES_IN_FLIGHT, type SentFrame } from './appender.ts';
+import { Cancel, Cancels, hasWholeSectors, type Settle } from './cancels.ts';
 import { FrameCodec, type Range } from './frames.ts';
 import { LogOverlay } from './overlay.ts';
 import { LogPolicy } from './policy.ts';
 import { salvageReplay, selectReplay } from './replay.ts';
 import { Slots } from './slots.ts';
-import type { VolumeBelow } from './volume-below.ts';
+import { executeBelow, type VolumeBelow } from './volume-below.ts';
 import { LOG_FACTOR, overlaps, WriteHome } from './write-home.ts';
 
 const IDLE_MS = 5000;
 /** How long changes wait for room. A write-home on a stalled OSD must not stop the volume's other blocks. */
 const STALL_MS = 500;
 const SIZES = { slotBytes: 4 << 20, frameBytes: 1 << 20, loggedBytes: 32 << 10 };
-/** A cancel of this range only makes the log append a frame. */
-const NO_RANGE: Range = { offset: 0, length: 0 };
 
 /** Totals that several logs may share. */
 export interface LogCounters {
@@ -66,33 +56,9 @@ export interface WriteLogOptions {
   readonly sizes?: typeof SIZES;
 }
 
-type Settle = (error: ArchipelagoError | null) => void;
-
-class Cancel extends VolumeIo {
-  private readonly settle: Settle;
-
-  constructor({ offset, length }: Range, settle: Settle) {
-    super();
-    this.offset = offset;
-    this.length = length;
-    this.settle = settle;
-  }
-
-  done(error: ArchipelagoError | null): void {
-    this.settle(error);
-  }
-}
-
-function hasWholeSectors({ offset, length }: Range): boolean {
-  return offset % SECTOR_BYTES === 0 && length % SECTOR_BYTES === 0;
-}
-
-function sectorsOf({ offset, length }: Range): Range {
-  const start = offset - (offset % SECTOR_BYTES);
-  return { offset: start, length: Math.ceil((offset + length) / SECTOR_BYTES) * SECTOR_BYTES - start };
-}
-
 export class WriteLog {
+  /** Set once the log has stopped. */
+  failure: ArchipelagoError | null = null;
   private readonly options: WriteLogOptions;
   private readonly below: VolumeBelow;
   private readonly loggedBytes: number;
@@ -101,10 +67,9 @@ export class WriteLog {
   private readonly appender: Appender;
   private readonly overlay: LogOverlay;
   private readonly homes: WriteHome;
+  private readonly cancels: Cancels;
   private readonly policy: LogPolicy;
   private readonly counters: LogCounters;
-  /** The changes in place that overlap records. */
-  private readonly locks: Range[] = [];
   /** The first change waits for a lock or for memory, and the others keep their order behind it. */
   private readonly changes = new IoQueue();
   /** The policy's decision for the first of `changes`, or null before it is made. */
@@ -122,7 +87,6 @@ export class WriteLog {
   private lastLoggedMs = 0;
   private idleTimer: Timer | null = null;
   private stallTimer: Timer | null = null;
-  private failure: ArchipelagoError | null = null;
 
   constructor(options: WriteLogOptions) {
     const { slotBytes, frameBytes, loggedBytes } = options.sizes ?? SIZES;
@@ -134,6 +98,7 @@ export class WriteLog {
     this.appender = new Appender(this, { ...options, codec: this.codec, slots: this.slots, frameBytes });
     this.overlay = new LogOverlay(options.blockSizeBytes, options.pool);
     this.homes = new WriteHome(this, { ...options, overlay: this.overlay });
+    this.cancels = new Cancels(this, { ...options, overlay: this.overlay, appender: this.appender, homes: this.homes });
     this.policy = new LogPolicy(options.blockSizeBytes, options.isErasureCoded);
     this.counters = options.counters ?? newLogCounters();
   }
@@ -161,7 +126,7 @@ export class WriteLog {
     this.appender.startAt(end);
     this.releaseSlots(start);
     // If only a void frame has this `start`, no recorded end would reveal its loss.
-    if (start > (frames.at(-1)?.start ?? 1) || damage !== null) await this.cancel([NO_RANGE]);
+    if (start > (frames.at(-1)?.start ?? 1) || damage !== null) await this.cancels.appendFrame();
     if (this.failure !== null) throw this.failure;
     this.isOpen = true;
     if (this.isInUse) this.recordActivity();
@@ -272,7 +237,7 @@ export class WriteLog {
     this.endDrains(error);
   }
 
-  // ---- for the appender, the slots and the write-homes ----
+  // ---- for the appender, the slots, the cancels and the write-homes ----
 
   get oldestNeeded(): number {
     return this.overlay.oldest?.since?.sequence ?? Infinity;
@@ -292,8 +257,14 @@ export class WriteLog {
   }
 
   isLocked(range: Range): boolean {
-    for (const lock of this.locks) if (overlaps(lock, range)) return true;
-    return false;
+    return this.cancels.isLocked(range);
+  }
+
+  unlocked(): void {
+    const reads = this.lockedReads;
+    this.lockedReads = [];
+    for (const read of reads) this.submit(read);
+    this.advance();
   }
 
   retryHomes(): void {
@@ -325,7 +296,7 @@ export class WriteLog {
   /** The pieces are copied first: they may go home and leave the overlay after the volume below was read. */
   private async readThrough(io: VolumeIo, dirty: readonly Range[]): Promise<void> {
     const { pieces, buffer } = this.overlay.copyOf(dirty);
-    const error = await this.execute(io);
+    const error = await executeBelow(this.below, io);
     if (io.hole) io.data.fill(0);
     io.hole = false;
     for (const { offset, data } of pieces) io.data.set(data, offset - io.offset);
@@ -360,7 +331,7 @@ export class WriteLog {
       if (io.isAbandoned()) this.below.respond(io, abandonedError());
       else if (isLogged) this.log(io);
       else if (!this.isRecorded(io)) this.below.passOn(io);
-      else void this.overwriteRecords(io);
+      else void this.cancels.overwriteRecords(io);
     }
     this.isStarting = false;
   }
@@ -379,55 +350,6 @@ export class WriteLog {
     this.overlay.reserve(write);
     this.appender.add(write);
     this.recordActivity();
-  }
-
-  private async overwriteRecords(io: VolumeIo): Promise<void> {
-    const range = sectorsOf(io);
-    this.locks.push(range);
-    await this.homes.settled(range);
-    const splitError = hasWholeSectors(io) ? null : await this.writeEdgesHome(range);
-    const error = this.failure ?? splitError ?? (await this.execute(io));
-    const cancelError = await (error === null ? this.cancel([range]) : this.cancelHomeRecords(range));
-    this.locks.splice(this.locks.indexOf(range), 1);
-    this.below.respond(io, error ?? cancelError);
-    const reads = this.lockedReads;
-    this.lockedReads = [];
-    for (const read of reads) this.submit(read);
-    this.advance();
-  }
-
-  private async writeEdgesHome({ offset, length }: Range): Promise<ArchipelagoError | null> {
-    let error = await this.applyReserved();
-    for (const edge of new Set([offset, offset + length - SECTOR_BYTES]))
-      error ??= await this.homes.writeLocked({ offset: edge, length: SECTOR_BYTES });
-    return error;
-  }
-
-  /** Earlier writes become dirty only when they are applied. */
-  private async applyReserved(): Promise<ArchipelagoError | null> {
-    return this.overlay.reservedPages > 0 ? this.cancel([NO_RANGE]) : null;
-  }
-
-  /**
-   * A failed change may have written a part of its range. Dirty sectors hide that part, but elsewhere reads would
-   * return it until a replay undid it.
-   */
-  private async cancelHomeRecords(range: Range): Promise<ArchipelagoError | null> {
-    await this.applyReserved();
-    return this.cancel(this.overlay.recordedHomeIn(range));
-  }
-
-  private async cancel(ranges: readonly Range[]): Promise<ArchipelagoError | null> {
-    if (this.failure !== null) return this.failure;
-    const append = (range: Range) => new Promise((settle: Settle) => this.appender.add(new Cancel(range, settle)));
-    return (await Promise.all(ranges.map(append))).at(-1) ?? null;
-  }
-
-  private execute(io: VolumeIo): Promise<ArchipelagoError | null> {
-    return this.below.execute(io).then(
-      () => null,
-      (error: unknown) => ArchipelagoError.from(error, `I/O at byte ${io.offset}`),
-    );
   }
 
   private complete(io: VolumeIo, error: ArchipelagoError | null): void {
@@ -449,9 +371,9 @@ export class WriteLog {
     this.homes.startDue(isEmptying ? 0 : this.limitBytes);
     if (!isEmptying || this.overlay.heldBytes > 0 || !this.appender.isIdle) return;
     // Records that are home are replayed until a frame with a later `start` is stored.
-    if (this.isInUse) void this.cancel([NO_RANGE]);
+    if (this.isInUse) void this.cancels.appendFrame();
     // A change that holds a lock has yet to append its cancel.
-    else if (this.locks.length === 0) this.endDrains(null);
+    else if (!this.cancels.hasLocks) this.endDrains(null);
   }
 
   private endDrains(error: ArchipelagoError | null): void {

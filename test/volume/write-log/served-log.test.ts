@@ -190,6 +190,22 @@ it.each([
   await disk.expectDurableContent();
 });
 
+it('sends a repeated burst of writes as one frame, and a shorter one too', async () => {
+  const disk = await Disk.start();
+  const countFrames = async (writes: number) => {
+    const before = disk.budget.counters.frames;
+    const acknowledged: Promise<void>[] = [];
+    for (let place = 0; place < writes; place++) {
+      acknowledged.push(disk.write(place * SUB_BLOCK, SECTOR));
+      if (place === 0) await nextTurn();
+    }
+    await Promise.all(acknowledged);
+    return disk.budget.counters.frames - before;
+  };
+  expect([await countFrames(8), await countFrames(8), await countFrames(3)]).toEqual([2, 1, 1]);
+  await disk.expectDurableContent();
+});
+
 it('logs no write to a block with recorded damage', async () => {
   const disk = await Disk.start();
   await disk.write(0, BLOCK);
