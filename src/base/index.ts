@@ -186,3 +186,4 @@ export {
 } from './user-keys.ts';
 export { pause, type RetryOptions, retryUntil, withTimeout } from './waiting.ts';
 export { Windows } from './windows.ts';
+export { type ByteRun, splitZeroRuns } from './zero-runs.ts';

@@ -2,19 +2,17 @@
  * Sparse copy of a disk image from a source to a sink: known holes are not read, and zeros are not written. Several
  * requests are in flight, and memory is bounded.
  */
-import { ArchipelagoError, assert } from '../base/index.ts';
+import { ArchipelagoError, assert, splitZeroRuns } from '../base/index.ts';
 import type { NbdExtent } from '../nbd/client.ts';
 
 /** Size of one read. */
 const PIECE_BYTES = 1024 * 1024;
-/** Granularity of zero detection: the sub-block size of a volume. */
+/** The sub-block size of a volume. */
 const GRAIN_BYTES = 64 * 1024;
 /** Maximum number of reads and writes in flight. Memory use is this times PIECE_BYTES. */
 const MAX_IN_FLIGHT = 16;
 /** Range covered by one extent query. */
 const MAP_WINDOW_BYTES = 1024 * 1024 * 1024;
-
-const ZEROS = Buffer.alloc(GRAIN_BYTES);
 
 export interface ImageSource {
   /** Null for a stream of unknown size. */
@@ -216,7 +214,7 @@ class Copier {
     const { sink } = this.options;
     const steps: Promise<void>[] = [];
     if (this.failure !== null) return;
-    for (const { start, end, isZero } of runsOf(offset, data)) {
+    for (const { start, end, isZero } of splitZeroRuns(offset, data)) {
       const step = isZero
         ? this.zero(offset + start, end - start)
         : this.write(offset + start, data.subarray(start, end));
@@ -237,19 +235,4 @@ class Copier {
     await this.options.sink.zero(offset, length);
     this.doneBytes += length;
   }
-}
-
-/** Splits a piece into zero and non-zero runs, at the image's grain boundaries. */
-function runsOf(offset: number, data: Uint8Array): { start: number; end: number; isZero: boolean }[] {
-  const runs: { start: number; end: number; isZero: boolean }[] = [];
-  let start = 0;
-  while (start < data.length) {
-    const end = Math.min(data.length, start + GRAIN_BYTES - ((offset + start) % GRAIN_BYTES));
-    const isZero = ZEROS.compare(data, start, end, 0, end - start) === 0;
-    const last = runs.at(-1);
-    if (last?.isZero === isZero) last.end = end;
-    else runs.push({ start, end, isZero });
-    start = end;
-  }
-  return runs;
 }

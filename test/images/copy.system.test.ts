@@ -95,8 +95,8 @@ it.each(pairs)('from %s to %s', async (from, to) => {
   await source.close();
   await sink.close();
   expect(image.equals(sink.contents!())).toBe(true);
-  // Data is counted in 64 KiB grains: 33 at the start, 1 and 1, 2 in the middle, and the partial last one.
-  expect(result).toEqual({ sizeBytes: image.length, dataBytes: 37 * 64 * KIB + 777 });
+  // Data is counted in 4 KiB pages: 513 at the start, 1 and 1, 18 in the middle, and the partial last one.
+  expect(result).toEqual({ sizeBytes: image.length, dataBytes: 533 * 4 * KIB + 777 });
   // Holes count only if they had to be read.
   expect(seen.at(-1)).toBeGreaterThanOrEqual(result.dataBytes);
   expect(seen.at(-1)).toBeLessThanOrEqual(image.length);

@@ -12,6 +12,7 @@ import { type DeviceRetries, isOutage } from './device-retries.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
 import { LogLimit } from './log-limit.ts';
 import type { BlockStatus } from './meta-contexts.ts';
+import { commitReadChunks, writeChunkHeader } from './read-chunks.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 
@@ -447,7 +448,7 @@ export class Transmission {
     this.replies.reserve(nbd.CHUNK_HEADER_BYTES + payload.length);
     const { reservedBuffer: buffer, reservedStart: at } = this.replies;
     const flags = isLast ? nbd.REPLY_FLAG_DONE : 0;
-    this.writeChunkHeader(buffer.view, at, type, cookieHigh, cookieLow, payload.length, flags);
+    writeChunkHeader(buffer.view, at, type, cookieHigh, cookieLow, payload.length, flags);
     buffer.bytes.set(payload, at + nbd.CHUNK_HEADER_BYTES);
     this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + payload.length);
   }
@@ -493,23 +494,8 @@ export class Transmission {
     const { cookieHigh, cookieLow, length, reply, replyStart } = request;
     assert(reply !== null, 'a read has a reply buffer');
     request.reply = null;
-    if (request.hole) {
-      this.writeChunkHeader(
-        reply.view,
-        replyStart,
-        nbd.REPLY_OFFSET_HOLE,
-        cookieHigh,
-        cookieLow,
-        nbd.HOLE_CHUNK_BYTES - nbd.CHUNK_HEADER_BYTES,
-      );
-      nbd.setUint64(reply.view, replyStart + nbd.CHUNK_HEADER_BYTES, request.offset);
-      reply.view.setUint32(replyStart + nbd.DATA_CHUNK_BYTES, length);
-      this.replies.commit(reply, replyStart, nbd.HOLE_CHUNK_BYTES);
-    } else if (this.structuredReplies) {
-      this.writeChunkHeader(reply.view, replyStart, nbd.REPLY_OFFSET_DATA, cookieHigh, cookieLow, length + 8);
-      nbd.setUint64(reply.view, replyStart + nbd.CHUNK_HEADER_BYTES, request.offset);
-      this.replies.commit(reply, replyStart, nbd.DATA_CHUNK_BYTES + length);
-    } else {
+    if (this.structuredReplies) commitReadChunks(this.replies, request, reply);
+    else {
       writeSimpleHeader(reply.view, replyStart, cookieHigh, cookieLow, 0);
       this.replies.commit(reply, replyStart, nbd.SIMPLE_REPLY_BYTES + length);
     }
@@ -532,28 +518,11 @@ export class Transmission {
     const text = nbd.encodeMessage(message, nbd.MAX_ERROR_MESSAGE_BYTES);
     this.replies.reserve(nbd.CHUNK_HEADER_BYTES + 6 + text.length);
     const { reservedBuffer: buffer, reservedStart: at } = this.replies;
-    this.writeChunkHeader(buffer.view, at, nbd.REPLY_ERROR, cookieHigh, cookieLow, 6 + text.length);
+    writeChunkHeader(buffer.view, at, nbd.REPLY_ERROR, cookieHigh, cookieLow, 6 + text.length);
     buffer.view.setUint32(at + nbd.CHUNK_HEADER_BYTES, errno);
     buffer.view.setUint16(at + nbd.CHUNK_HEADER_BYTES + 4, text.length);
     buffer.bytes.set(text, at + nbd.CHUNK_HEADER_BYTES + 6);
     this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + 6 + text.length);
-  }
-
-  private writeChunkHeader(
-    view: DataView,
-    at: number,
-    type: number,
-    cookieHigh: number,
-    cookieLow: number,
-    length: number,
-    flags: number = nbd.REPLY_FLAG_DONE,
-  ): void {
-    view.setUint32(at, nbd.STRUCTURED_REPLY_MAGIC);
-    view.setUint16(at + 4, flags);
-    view.setUint16(at + 6, type);
-    view.setInt32(at + 8, cookieHigh);
-    view.setInt32(at + 12, cookieLow);
-    view.setUint32(at + 16, length);
   }
 
   private abort(reason: string, context: object): void {

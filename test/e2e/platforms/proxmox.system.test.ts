@@ -1,4 +1,4 @@
-/** The operations of Proxmox on both data paths. proxmox-safety.long.test.ts has the failures. */
+/** The operations of Proxmox on both data paths. proxmox-safety.system.test.ts has the failures. */
 import { readFileSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { beforeAll, describe, expect } from 'vitest';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import { bootSector, problemsOfDisk, problemsOfReports } from '../../../chaos/process/qemu/guest.ts';
 import { TravellingGuest } from '../../../chaos/process/qemu/travel.ts';
-import { IS_LONG_TIER, longOnly } from '../../support/long-only.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ADMIN_PATH, qemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -208,253 +208,248 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     await first.io(other, 'read -P 1 1M 4k');
   });
 
-  describe.each([['through host devices', 1], ...(IS_LONG_TIER ? [["through QEMU's NBD client", 0] as const] : [])])(
-    '%s',
-    (_, devices) => {
-      const addStorage = () =>
-        new ProxmoxHost(cluster(), 'n1', `pve${++storages}`, { 'archipelago-devices': devices }).add();
+  describe.each([
+    ["through QEMU's NBD client", 0],
+    ['through host devices', 1],
+  ])('%s', (_, devices) => {
+    const addStorage = () =>
+      new ProxmoxHost(cluster(), 'n1', `pve${++storages}`, { 'archipelago-devices': devices }).add();
 
-      daemonTest('runs a VM, rolls it back to any snapshot, and destroys it', async () => {
+    daemonTest('runs a VM, rolls it back to any snapshot, and destroys it', async () => {
+      const host = await addStorage();
+      const disk = await host.allocate(100, 16 * 1024);
+      expect(disk).toBe('vm-100-disk-0');
+      const machine = await host.start(100, disk);
+      await machine.io('write -P 1 1M 64k');
+
+      // With RAM: QEMU writes its state to the path of another disk.
+      const state = await host.allocate(100, 64 * 1024, 'vm-100-state-first');
+      await qemuIo(await host.activate(state), 'write -P 9 0 1M');
+      await host.call('volume_snapshot', disk, 'first');
+      await host.call('deactivate_volume', state);
+      await machine.io('write -P 2 1M 64k');
+      await host.call('volume_snapshot', disk, 'second');
+      await machine.io('write -P 3 1M 64k');
+
+      await host.rollBack(disk, 'first', 100);
+      await host.io(state, 'read -P 9 0 1M');
+      await host.io(disk, 'read -P 1 1M 64k');
+      await host.rollBack(disk, 'second');
+      await host.io(disk, 'read -P 2 1M 64k');
+
+      await host.call('volume_snapshot_delete', disk, 'first');
+      await host.call('free_image', state);
+      expect(await volumesOf(cluster(), host.storage)).toEqual([disk, `${disk}@second`]);
+      await host.call('free_image', disk);
+      expect(await volumesOf(cluster(), host.storage)).toEqual([]);
+      expect(await trashOf(cluster(), host.storage)).toEqual([disk, `${disk}@first`, `${disk}@second`]);
+      expect([await host.mapped(), host.links()]).toEqual([[], []]);
+    });
+
+    longOnly(daemonTest)('grows a disk as QEMU sees it, also that of another guest', async () => {
+      const host = await addStorage();
+      const disk = await host.allocate(9999, 16 * 1024, 'vm-9999-pvc-0b2a4d3e');
+      await host.call('volume_resize', disk, 24 * MIB, 0);
+      const machine = await host.start(100, disk);
+      expect(await host.resize(100, machine, disk, 32 * MIB)).toBe(32 * MIB);
+      expect(await host.resize(100, machine, disk, 40 * MIB + 1024)).toBe(40 * MIB + 1024);
+      await machine.io('write -P 4 40M 1k');
+      await host.stop(machine, disk);
+
+      const older = await host.start(100, disk, 9);
+      if (devices) expect(await host.resize(100, older, disk, 48 * MIB)).toBe(48 * MIB);
+      else await expect(host.resize(100, older, disk, 48 * MIB)).rejects.toThrow('machine version is below 10.0');
+      await older.io('write -P 5 0 1k');
+      await host.stop(older, disk);
+      expect(await host.call('volume_size_info', disk)).toBe(devices ? 48 * MIB : 40 * MIB + 1024);
+      await host.io(disk, 'read -P 4 40M 1k', 'read -P 5 0 1k');
+      expect((await host.try('volume_resize', disk, MIB, 0)).error).toMatch(/shrink|smaller/);
+    });
+
+    daemonTest('migrates a writing guest to another host and back', async () => {
+      const first = await addStorage();
+      const second = first.peer(cluster(), 'n2');
+      const disk = await first.allocate(100, 64 * 1024);
+      const image = join(first.directory, 'image');
+      writeFileSync(image, bootSector());
+      await run('qemu-img', ['convert', '-n', '-f', 'raw', '-O', 'raw', image, await first.activate(disk)]);
+
+      const guest = await TravellingGuest.boot(atTestEnd, first.directory, 'vm', await first.diskOptions(100, disk));
+      for (const [source, target] of [
+        [first, second],
+        [second, first],
+      ] as const) {
+        target.guests = { 100: { node: 'there' } };
+        if (devices) await expect(target.activate(disk)).rejects.toThrow('is attached for writing by a device');
+        target.migratedFrom = 'there';
+        await guest.migrate(await target.diskOptions(100, disk), 200, () => source.call('deactivate_volume', disk));
+        expect(await source.mapped()).toEqual([]);
+      }
+      await guest.end();
+      await run('qemu-img', ['convert', '-f', 'raw', await first.path(disk), image]);
+      expect(problemsOfReports(guest.reports())).toEqual([]);
+      expect(problemsOfDisk(readFileSync(image), guest.reports().length)).toEqual([]);
+    });
+
+    longOnly(daemonTest)(
+      'clones templates, snapshots and stopped guests, and moves a disk to another guest',
+      async () => {
         const host = await addStorage();
-        const disk = await host.allocate(100, 16 * 1024);
-        expect(disk).toBe('vm-100-disk-0');
-        const machine = await host.start(100, disk);
-        await machine.io('write -P 1 1M 64k');
-
-        // With RAM: QEMU writes its state to the path of another disk.
-        const state = await host.allocate(100, 64 * 1024, 'vm-100-state-first');
-        await qemuIo(await host.activate(state), 'write -P 9 0 1M');
-        await host.call('volume_snapshot', disk, 'first');
-        await host.call('deactivate_volume', state);
-        await machine.io('write -P 2 1M 64k');
-        await host.call('volume_snapshot', disk, 'second');
-        await machine.io('write -P 3 1M 64k');
-
-        await host.rollBack(disk, 'first', 100);
-        await host.io(state, 'read -P 9 0 1M');
-        await host.io(disk, 'read -P 1 1M 64k');
-        await host.rollBack(disk, 'second');
-        await host.io(disk, 'read -P 2 1M 64k');
-
-        await host.call('volume_snapshot_delete', disk, 'first');
-        await host.call('free_image', state);
-        expect(await volumesOf(cluster(), host.storage)).toEqual([disk, `${disk}@second`]);
-        await host.call('free_image', disk);
-        expect(await volumesOf(cluster(), host.storage)).toEqual([]);
-        expect(await trashOf(cluster(), host.storage)).toEqual([disk, `${disk}@first`, `${disk}@second`]);
-        expect([await host.mapped(), host.links()]).toEqual([[], []]);
-      });
-
-      longOnly(daemonTest)('grows a disk as QEMU sees it, also that of another guest', async () => {
-        const host = await addStorage();
-        const disk = await host.allocate(9999, 16 * 1024, 'vm-9999-pvc-0b2a4d3e');
-        await host.call('volume_resize', disk, 24 * MIB, 0);
-        const machine = await host.start(100, disk);
-        expect(await host.resize(100, machine, disk, 32 * MIB)).toBe(32 * MIB);
-        expect(await host.resize(100, machine, disk, 40 * MIB + 1024)).toBe(40 * MIB + 1024);
-        await machine.io('write -P 4 40M 1k');
-        await host.stop(machine, disk);
-
-        const older = await host.start(100, disk, 9);
-        if (devices) expect(await host.resize(100, older, disk, 48 * MIB)).toBe(48 * MIB);
-        else await expect(host.resize(100, older, disk, 48 * MIB)).rejects.toThrow('machine version is below 10.0');
-        await older.io('write -P 5 0 1k');
-        await host.stop(older, disk);
-        expect(await host.call('volume_size_info', disk)).toBe(devices ? 48 * MIB : 40 * MIB + 1024);
-        await host.io(disk, 'read -P 4 40M 1k', 'read -P 5 0 1k');
-        expect((await host.try('volume_resize', disk, MIB, 0)).error).toMatch(/shrink|smaller/);
-      });
-
-      daemonTest('migrates a writing guest to another host and back', async () => {
-        const first = await addStorage();
-        const second = first.peer(cluster(), 'n2');
-        const disk = await first.allocate(100, 64 * 1024);
-        const image = join(first.directory, 'image');
-        writeFileSync(image, bootSector());
-        await run('qemu-img', ['convert', '-n', '-f', 'raw', '-O', 'raw', image, await first.activate(disk)]);
-
-        const guest = await TravellingGuest.boot(atTestEnd, first.directory, 'vm', await first.diskOptions(100, disk));
-        for (const [source, target] of [
-          [first, second],
-          [second, first],
-        ] as const) {
-          target.guests = { 100: { node: 'there' } };
-          if (devices) await expect(target.activate(disk)).rejects.toThrow('is attached for writing by a device');
-          target.migratedFrom = 'there';
-          await guest.migrate(await target.diskOptions(100, disk), 200, () => source.call('deactivate_volume', disk));
-          expect(await source.mapped()).toEqual([]);
-        }
-        await guest.end();
-        await run('qemu-img', ['convert', '-f', 'raw', await first.path(disk), image]);
-        expect(problemsOfReports(guest.reports())).toEqual([]);
-        expect(problemsOfDisk(readFileSync(image), guest.reports().length)).toEqual([]);
-      });
-
-      longOnly(daemonTest)(
-        'clones templates, snapshots and stopped guests, and moves a disk to another guest',
-        async () => {
-          const host = await addStorage();
-          const disk = await host.allocate(100, 4096);
-          await host.io(disk, 'write -P 1 0 64k');
-          await host.call('volume_snapshot', disk, 'old');
-          await host.io(disk, 'write -P 2 0 64k');
-          await host.activate(disk, 'old');
-          const ofSnapshot = await host.call('clone_image', disk, 101, 'old');
-          const ofDisk = await host.call('clone_image', disk, 101, null);
-
-          await host.activate(disk);
-          const base = await host.call('create_base', disk);
-          await host.call('volume_resize', base, 8 * MIB, 0);
-          await host.activate(base);
-          const linked = await host.call('clone_image', base, 102, null);
-          expect([base, ofSnapshot, ofDisk, linked, await host.allocate(100, 4)]).toEqual([
-            'base-100-disk-0',
-            'vm-101-disk-0',
-            'vm-101-disk-1',
-            'vm-102-disk-0',
-            'vm-100-disk-1',
-          ]);
-          await host.call('free_image', base);
-
-          await host.call('volume_snapshot', linked, 'kept');
-          await host.activate(linked);
-          expect(await host.call('rename_volume', linked, 101, null)).toBe(`${host.storage}:vm-101-disk-2`);
-          await host.io(ofSnapshot, 'read -P 1 0 64k');
-          await host.io(ofDisk, 'read -P 2 0 64k');
-          await host.io('vm-101-disk-2', 'read -P 2 0 64k', 'read -P 0 7M 1M');
-          expect(await host.list(101)).toEqual([ofSnapshot, ofDisk, 'vm-101-disk-2']);
-          expect((await volumesOf(cluster(), host.storage)).filter((name) => name.includes('@'))).toEqual([
-            'vm-101-disk-2@kept',
-          ]);
-          expect((await cluster().info(`${host.storage}.vm-101-disk-2`)).labels).toEqual({
-            'proxmox/prefix': host.storage,
-            'proxmox/vmid': '101',
-          });
-          expect(await host.mapped()).toEqual([]);
-        },
-      );
-
-      daemonTest('formats, mounts, backs up, grows and rolls back a container', async () => {
-        const host = await addStorage();
-        const disk = await host.allocate(200, 32 * 1024);
-        await host.activate(disk);
-        await admin('mkfs.ext4', '-q', await host.call('map_volume', disk));
-        await host.mounted(disk, null, async (root, device) => {
-          writeFileSync(join(root, 'file'), 'before');
-          await admin('fsfreeze', '--freeze', root);
-          for (const name of ['vzdump', 'daily']) await host.call('volume_snapshot', disk, name);
-          await admin('fsfreeze', '--unfreeze', root);
-          writeFileSync(join(root, 'file'), 'after');
-          await host.mounted(disk, 'vzdump', (copy) => expect(readFileSync(join(copy, 'file'), 'utf8')).toBe('before'));
-          await host.call('volume_snapshot_delete', disk, 'vzdump');
-
-          await host.call('volume_resize', disk, 48 * MIB, 0);
-          expect(Number(await admin('blockdev', '--getsize64', device))).toBe(48 * MIB);
-          expect((await host.try('free_image', disk)).error).toContain('is in use');
-        });
-        await host.call('deactivate_volume', disk);
-
-        await host.call('volume_resize', disk, 64 * MIB, 0);
-        const device = await host.call('map_volume', disk);
-        await admin('e2fsck', '-f', '-y', device);
-        expect(await admin('resize2fs', device)).toContain('is now 65536 (1k) blocks long');
-        await host.call('unmap_volume', disk);
-
-        await host.rollBack(disk, 'daily');
-        await host.mounted(disk, null, (root) => expect(readFileSync(join(root, 'file'), 'utf8')).toBe('before'));
-        await host.activate(disk, 'daily');
-        await host.call('deactivate_volume', disk);
-        expect([await host.mapped(), await trashOf(cluster(), host.storage)]).toEqual([[], []]);
-      });
-
-      longOnly(daemonTest)('moves disks to and from other storages, while the guest runs too', async () => {
-        const host = await addStorage();
-        const [stream, file] = [join(host.directory, 'stream'), join(host.directory, 'disk.raw')];
-        const size = 5 * MIB + 512;
-        const disk = await host.allocate(100, size / 1024);
-        await host.io(disk, 'write -P 1 5M 512');
+        const disk = await host.allocate(100, 4096);
+        await host.io(disk, 'write -P 1 0 64k');
         await host.call('volume_snapshot', disk, 'old');
+        await host.io(disk, 'write -P 2 0 64k');
+        await host.activate(disk, 'old');
+        const ofSnapshot = await host.call('clone_image', disk, 101, 'old');
+        const ofDisk = await host.call('clone_image', disk, 101, null);
 
-        // `qm disk move` mirrors the disk, which needs a target of exactly its size.
-        const machine = await host.start(100, disk);
-        await machine.io('write -P 2 5M 512');
-        const target = await host.allocate(100, (await host.call<number>('volume_size_info', disk)) / 1024);
-        await host.activate(target);
-        await machine.execute('blockdev-add', { driver: 'raw', 'node-name': 'new', file: await host.blockdev(target) });
-        await machine.execute('blockdev-mirror', { 'job-id': 'move', device: 'disk', target: 'new', sync: 'full' });
-        await machine.waitForEvent('BLOCK_JOB_READY');
-        await machine.execute('job-complete', { id: 'move' });
-        await machine.waitForEvent('BLOCK_JOB_COMPLETED');
-        await machine.io('write -P 3 0 512');
-        await host.stop(machine, target);
-        await host.io(target, 'read -P 2 5M 512', 'read -P 3 0 512');
+        await host.activate(disk);
+        const base = await host.call('create_base', disk);
+        await host.call('volume_resize', base, 8 * MIB, 0);
+        await host.activate(base);
+        const linked = await host.call('clone_image', base, 102, null);
+        expect([base, ofSnapshot, ofDisk, linked, await host.allocate(100, 4)]).toEqual([
+          'base-100-disk-0',
+          'vm-101-disk-0',
+          'vm-101-disk-1',
+          'vm-102-disk-0',
+          'vm-100-disk-1',
+        ]);
+        await host.call('free_image', base);
 
-        await run('qemu-img', ['convert', '-f', 'raw', await host.activate(disk, 'old'), file]);
-        await qemuIo(file, 'read -P 1 5M 512');
-
-        expect(await host.call('volume_export_formats', disk, null, null, false)).toEqual(['raw+size']);
-        expect(await host.call('volume_import_formats', disk, null, null, true)).toEqual([]);
-        await host.call('volume_export', { write: stream }, disk, 'raw+size', 'old');
-        const importAs = (name: string, mayRename: boolean) =>
-          host.try('volume_import', { read: stream }, name, 'raw+size', null, null, false, mayRename);
-        expect((await importAs(disk, false)).error).toContain('already exists');
-        expect((await importAs(disk, true)).value).toBe(`${host.storage}:vm-100-disk-2`);
-        await host.io('vm-100-disk-2', 'read -P 1 5M 512', 'read -P 0 0 5M');
-
-        await importAs('base-300-disk-0', false);
-        await host.io(await host.call('clone_image', 'base-300-disk-0', 301, null), 'read -P 1 5M 512');
-
-        truncateSync(stream, 8 + size - 1);
-        expect((await importAs('vm-400-disk-0', false)).error).toContain(`not the expected ${size}`);
-        expect(await host.list(400)).toEqual([]);
-      });
-
-      longOnly(daemonTest)('serves the special disks, and keeps the temporary ones out of the trash', async () => {
-        const host = await addStorage();
-        // Cloud-init asks for the path, and then probes for the disk.
-        const path = await host.path('vm-100-cloudinit');
-        expect((await host.try('activate_volume', 'vm-100-cloudinit')).error).toContain('has no disk');
-        const cloudInit = await host.allocate(100, 4096, 'vm-100-cloudinit');
-        expect(await host.activate(cloudInit)).toBe(path);
-        await qemuIo(path, 'write -P 1 0 4M');
-
-        const efi = await host.allocate(100, 528);
-        await host.io(efi, 'write -P 2 0 528k');
-        expect(await host.call('volume_size_info', efi, 3)).toEqual([540672, 'raw', 540672, null, expect.any(Number)]);
-
-        const tpm = await host.allocate(100, 4096);
-        await host.activate(tpm);
-        await qemuIo(await host.call('map_volume', tpm), 'write -P 3 0 4k');
-        await host.call('volume_snapshot', tpm, 'tpm');
-        await host.call('deactivate_volume', tpm);
-        await qemuIo(await host.activate(tpm, 'tpm'), 'read -P 3 0 4k');
-
-        const machine = await host.start(100, efi);
-        const fleece = await host.allocate(100, 528, 'vm-100-fleece-0');
-        await host.activate(fleece);
-        await machine.execute('blockdev-add', {
-          driver: 'raw',
-          'node-name': 'fleece',
-          file: await host.blockdev(fleece),
+        await host.call('volume_snapshot', linked, 'kept');
+        await host.activate(linked);
+        expect(await host.call('rename_volume', linked, 101, null)).toBe(`${host.storage}:vm-101-disk-2`);
+        await host.io(ofSnapshot, 'read -P 1 0 64k');
+        await host.io(ofDisk, 'read -P 2 0 64k');
+        await host.io('vm-101-disk-2', 'read -P 2 0 64k', 'read -P 0 7M 1M');
+        expect(await host.list(101)).toEqual([ofSnapshot, ofDisk, 'vm-101-disk-2']);
+        expect((await volumesOf(cluster(), host.storage)).filter((name) => name.includes('@'))).toEqual([
+          'vm-101-disk-2@kept',
+        ]);
+        expect((await cluster().info(`${host.storage}.vm-101-disk-2`)).labels).toEqual({
+          'proxmox/prefix': host.storage,
+          'proxmox/vmid': '101',
         });
-        await machine.execute('blockdev-backup', {
-          'job-id': 'backup',
-          device: 'disk',
-          target: 'fleece',
-          sync: 'none',
-        });
-        await machine.io('write -P 4 0 64k');
-        await machine.execute('job-cancel', { id: 'backup' });
-        await machine.waitForEvent('BLOCK_JOB_CANCELLED');
-        await machine.execute('blockdev-del', { 'node-name': 'fleece' });
-        await qemuIo(await host.path(fleece), 'read -P 2 0 64k');
-        await host.call('free_image', fleece);
-        await host.stop(machine, efi);
+        expect(await host.mapped()).toEqual([]);
+      },
+    );
 
-        for (const disk of await host.list(100)) await host.call('free_image', disk);
-        expect(await trashOf(cluster(), host.storage)).toEqual([efi, tpm, `${tpm}@tpm`]);
-        expect([await volumesOf(cluster(), host.storage), await host.mapped()]).toEqual([[], []]);
+    daemonTest('formats, mounts, backs up, grows and rolls back a container', async () => {
+      const host = await addStorage();
+      const disk = await host.allocate(200, 32 * 1024);
+      await host.activate(disk);
+      await admin('mkfs.ext4', '-q', await host.call('map_volume', disk));
+      await host.mounted(disk, null, async (root, device) => {
+        writeFileSync(join(root, 'file'), 'before');
+        await admin('fsfreeze', '--freeze', root);
+        for (const name of ['vzdump', 'daily']) await host.call('volume_snapshot', disk, name);
+        await admin('fsfreeze', '--unfreeze', root);
+        writeFileSync(join(root, 'file'), 'after');
+        await host.mounted(disk, 'vzdump', (copy) => expect(readFileSync(join(copy, 'file'), 'utf8')).toBe('before'));
+        await host.call('volume_snapshot_delete', disk, 'vzdump');
+
+        await host.call('volume_resize', disk, 48 * MIB, 0);
+        expect(Number(await admin('blockdev', '--getsize64', device))).toBe(48 * MIB);
+        expect((await host.try('free_image', disk)).error).toContain('is in use');
       });
-    },
-  );
+      await host.call('deactivate_volume', disk);
+
+      await host.call('volume_resize', disk, 64 * MIB, 0);
+      const device = await host.call('map_volume', disk);
+      await admin('e2fsck', '-f', '-y', device);
+      expect(await admin('resize2fs', device)).toContain('is now 65536 (1k) blocks long');
+      await host.call('unmap_volume', disk);
+
+      await host.rollBack(disk, 'daily');
+      await host.mounted(disk, null, (root) => expect(readFileSync(join(root, 'file'), 'utf8')).toBe('before'));
+      await host.activate(disk, 'daily');
+      await host.call('deactivate_volume', disk);
+      expect([await host.mapped(), await trashOf(cluster(), host.storage)]).toEqual([[], []]);
+    });
+
+    longOnly(daemonTest)('moves disks to and from other storages, while the guest runs too', async () => {
+      const host = await addStorage();
+      const [stream, file] = [join(host.directory, 'stream'), join(host.directory, 'disk.raw')];
+      const size = 5 * MIB + 512;
+      const disk = await host.allocate(100, size / 1024);
+      await host.io(disk, 'write -P 1 5M 512');
+      await host.call('volume_snapshot', disk, 'old');
+
+      // `qm disk move` mirrors the disk, which needs a target of exactly its size.
+      const machine = await host.start(100, disk);
+      await machine.io('write -P 2 5M 512');
+      const target = await host.allocate(100, (await host.call<number>('volume_size_info', disk)) / 1024);
+      await host.activate(target);
+      await machine.execute('blockdev-add', { driver: 'raw', 'node-name': 'new', file: await host.blockdev(target) });
+      await machine.execute('blockdev-mirror', { 'job-id': 'move', device: 'disk', target: 'new', sync: 'full' });
+      await machine.waitForEvent('BLOCK_JOB_READY');
+      await machine.execute('job-complete', { id: 'move' });
+      await machine.waitForEvent('BLOCK_JOB_COMPLETED');
+      await machine.io('write -P 3 0 512');
+      await host.stop(machine, target);
+      await host.io(target, 'read -P 2 5M 512', 'read -P 3 0 512');
+
+      await run('qemu-img', ['convert', '-f', 'raw', await host.activate(disk, 'old'), file]);
+      await qemuIo(file, 'read -P 1 5M 512');
+
+      expect(await host.call('volume_export_formats', disk, null, null, false)).toEqual(['raw+size']);
+      expect(await host.call('volume_import_formats', disk, null, null, true)).toEqual([]);
+      await host.call('volume_export', { write: stream }, disk, 'raw+size', 'old');
+      const importAs = (name: string, mayRename: boolean) =>
+        host.try('volume_import', { read: stream }, name, 'raw+size', null, null, false, mayRename);
+      expect((await importAs(disk, false)).error).toContain('already exists');
+      expect((await importAs(disk, true)).value).toBe(`${host.storage}:vm-100-disk-2`);
+      await host.io('vm-100-disk-2', 'read -P 1 5M 512', 'read -P 0 0 5M');
+
+      await importAs('base-300-disk-0', false);
+      await host.io(await host.call('clone_image', 'base-300-disk-0', 301, null), 'read -P 1 5M 512');
+
+      truncateSync(stream, 8 + size - 1);
+      expect((await importAs('vm-400-disk-0', false)).error).toContain(`not the expected ${size}`);
+      expect(await host.list(400)).toEqual([]);
+    });
+
+    longOnly(daemonTest)('serves the special disks, and keeps the temporary ones out of the trash', async () => {
+      const host = await addStorage();
+      // Cloud-init asks for the path, and then probes for the disk.
+      const path = await host.path('vm-100-cloudinit');
+      expect((await host.try('activate_volume', 'vm-100-cloudinit')).error).toContain('has no disk');
+      const cloudInit = await host.allocate(100, 4096, 'vm-100-cloudinit');
+      expect(await host.activate(cloudInit)).toBe(path);
+      await qemuIo(path, 'write -P 1 0 4M');
+
+      const efi = await host.allocate(100, 528);
+      await host.io(efi, 'write -P 2 0 528k');
+      expect(await host.call('volume_size_info', efi, 3)).toEqual([540672, 'raw', 540672, null, expect.any(Number)]);
+
+      const tpm = await host.allocate(100, 4096);
+      await host.activate(tpm);
+      await qemuIo(await host.call('map_volume', tpm), 'write -P 3 0 4k');
+      await host.call('volume_snapshot', tpm, 'tpm');
+      await host.call('deactivate_volume', tpm);
+      await qemuIo(await host.activate(tpm, 'tpm'), 'read -P 3 0 4k');
+
+      const machine = await host.start(100, efi);
+      const fleece = await host.allocate(100, 528, 'vm-100-fleece-0');
+      await host.activate(fleece);
+      await machine.execute('blockdev-add', {
+        driver: 'raw',
+        'node-name': 'fleece',
+        file: await host.blockdev(fleece),
+      });
+      await machine.execute('blockdev-backup', { 'job-id': 'backup', device: 'disk', target: 'fleece', sync: 'none' });
+      await machine.io('write -P 4 0 64k');
+      await machine.execute('job-cancel', { id: 'backup' });
+      await machine.waitForEvent('BLOCK_JOB_CANCELLED');
+      await machine.execute('blockdev-del', { 'node-name': 'fleece' });
+      await qemuIo(await host.path(fleece), 'read -P 2 0 64k');
+      await host.call('free_image', fleece);
+      await host.stop(machine, efi);
+
+      for (const disk of await host.list(100)) await host.call('free_image', disk);
+      expect(await trashOf(cluster(), host.storage)).toEqual([efi, tpm, `${tpm}@tpm`]);
+      expect([await volumesOf(cluster(), host.storage), await host.mapped()]).toEqual([[], []]);
+    });
+  });
 });
