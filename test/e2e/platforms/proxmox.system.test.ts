@@ -1,4 +1,4 @@
-/** The operations of Proxmox on both data paths. proxmox-safety.system.test.ts has the failures. */
+/** The operations of Proxmox on both data paths. proxmox-safety.long.test.ts has the failures. */
 import { readFileSync, statSync, truncateSync, utimesSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { beforeAll, describe, expect } from 'vitest';
 import { blocksOf, readPage } from '../../../chaos/fixtures/manual.ts';
 import { bootSector, problemsOfDisk, problemsOfReports } from '../../../chaos/process/qemu/guest.ts';
 import { TravellingGuest } from '../../../chaos/process/qemu/travel.ts';
-import { longOnly } from '../../support/long-only.ts';
+import { IS_LONG_TIER, longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { ADMIN_PATH, qemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -208,10 +208,11 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     await first.io(other, 'read -P 1 1M 4k');
   });
 
-  describe.each([
-    ["through QEMU's NBD client", 0],
+  const DATA_PATHS = [
     ['through host devices', 1],
-  ])('%s', (_, devices) => {
+    ["through QEMU's NBD client", 0],
+  ] as const;
+  describe.each(IS_LONG_TIER ? DATA_PATHS : DATA_PATHS.slice(0, 1))('%s', (_, devices) => {
     const addStorage = () =>
       new ProxmoxHost(cluster(), 'n1', `pve${++storages}`, { 'archipelago-devices': devices }).add();
 
