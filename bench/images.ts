@@ -16,7 +16,7 @@ import { parseArgs } from 'node:util';
 import type { Cluster } from '../chaos/process/cluster.ts';
 import { run as execute } from '../chaos/process/programs.ts';
 import type { BenchResult } from './main.ts';
-import { figure, middlePair, note, type Pair } from './support/figures.ts';
+import { figure, inTurn, middlePair, note, type Pair } from './support/figures.ts';
 import { writeImage } from './support/image.ts';
 import { inDirectory, withCluster } from './support/processes.ts';
 
@@ -131,15 +131,4 @@ async function exports(
   await execute('qemu-img', ['compare', '-f', format, '-F', 'raw', file('ours'), join(directory, 'image.raw')]);
   for (const who of ['ours', 'peer']) rmSync(file(who));
   return pair;
-}
-
-/** Runs both steps in the order of this round, and returns their seconds. */
-async function inTurn(round: number, steps: Readonly<Record<'ours' | 'peer', () => Promise<unknown>>>): Promise<Pair> {
-  const taken = { ours: 0, peer: 0 };
-  for (const who of round % 2 === 0 ? (['ours', 'peer'] as const) : (['peer', 'ours'] as const)) {
-    const beganMs = performance.now();
-    await steps[who]();
-    taken[who] = (performance.now() - beganMs) / 1000;
-  }
-  return taken;
 }

@@ -23,7 +23,7 @@ export class World {
   readonly signal: AbortSignal;
   readonly cluster: Cluster;
   private readonly atEnd: Undoing['atEnd'];
-  private readonly confFile: string;
+  readonly confFile: string;
   private servers = 0;
 
   private constructor({ atEnd, signal }: Undoing, confFile: string, cluster: Cluster) {

@@ -12,6 +12,20 @@ export interface Pair {
   readonly peer: number;
 }
 
+/** Runs both steps in the order of this round, and returns their seconds. */
+export async function inTurn(
+  round: number,
+  steps: Readonly<Record<'ours' | 'peer', () => Promise<unknown>>>,
+): Promise<Pair> {
+  const taken = { ours: 0, peer: 0 };
+  for (const who of round % 2 === 0 ? (['ours', 'peer'] as const) : (['peer', 'ours'] as const)) {
+    const beganMs = performance.now();
+    await steps[who]();
+    taken[who] = (performance.now() - beganMs) / 1000;
+  }
+  return taken;
+}
+
 /** Returns the pair with the median ratio. */
 export function middlePair<Each extends Pair>(pairs: readonly Each[]): Each {
   const sorted = [...pairs].sort((a, b) => a.ours / a.peer - b.ours / b.peer);

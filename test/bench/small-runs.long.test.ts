@@ -61,6 +61,7 @@ const RUNS = [
   'standby --volumes 2 --minutes 0 --seconds 10',
   'standby-space --data 8 --runs 2',
   'sync --files 20 --turns 1',
+  'tasks --rounds 1 --scale 0.02',
   'versions --only file/flush --turns 1 --seconds 0.2',
   'write-log --runs 1 --fill 4 --volumes 8 --seconds 1',
 ];
