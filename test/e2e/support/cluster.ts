@@ -7,9 +7,11 @@
  *     await cluster.up();
  */
 import { afterAll, afterEach, beforeAll, onTestFinished } from 'vitest';
+import { startManager } from '../../../chaos/ceph/cluster.ts';
 import { newPlace } from '../../../chaos/ceph/stores.ts';
 import { type Cluster, type PrepareDirectory, prepareCluster } from '../../../chaos/process/cluster.ts';
 import { Ending } from '../../../chaos/process/ending.ts';
+import { IS_LONG_TIER } from '../../support/long-only.ts';
 import { sharedCeph } from './ceph.ts';
 import { atTestEnd } from './processes.ts';
 
@@ -77,6 +79,9 @@ export async function upArguments({ nodes, ...options }: StartOptions): Promise<
 
 /** Returns the `up` options for a Ceph user with minimal capabilities. */
 async function cephArguments(): Promise<string[]> {
-  const { confFile, user, namespace } = newPlace(await sharedCeph());
+  const ceph = await sharedCeph();
+  // Volumes use their write log only while the pools have statistics.
+  if (IS_LONG_TIER && process.env['ARCHIPELAGO_TEST_STORE'] === 'rados') await startManager(ceph);
+  const { confFile, user, namespace } = newPlace(ceph);
   return ['--ceph-conf', confFile, '--ceph-user', `client.${user}`, '--ceph-namespace', namespace];
 }
