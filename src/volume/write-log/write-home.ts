@@ -14,7 +14,8 @@ import type { VolumeBelow } from './volume-below.ts';
 export const LOG_FACTOR = 3;
 /** The share of a limit from which blocks go home, so that writes rarely wait. */
 const HIGH_WATER = 7 / 8;
-const BLOCKS_IN_FLIGHT = 64;
+/** More would shorten a drain, but pause the guest for longer on saturated OSDs. */
+const BLOCKS_IN_FLIGHT = 16;
 const RETRY_MS = 1000;
 
 export interface WriteHomeOwner {
