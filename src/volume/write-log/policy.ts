@@ -45,7 +45,8 @@ export class LogPolicy {
     this.lastWrites[at] = block;
     this.lastWrites[at + 1] = this.writtenSectors;
     this.meanDepth += (depth - this.meanDepth) / DEPTH_WINDOW;
-    this.recentShare += (Number(isRecent) - this.recentShare) / SHARE_WINDOW;
+    // A write that continues a run is nearly always recent, which says nothing about the start of the next run.
+    if (precedingBytes === 0) this.recentShare += (Number(isRecent) - this.recentShare) / SHARE_WINDOW;
     if (!isRecent || precedingBytes >= STREAM_BYTES) return false;
     // An overwrite on an erasure-coded pool reads its stripe, so even a single writer gains there.
     return this.recentShare >= MIN_RECENT_SHARE && (this.meanDepth >= MIN_DEPTH || this.isErasureCoded());

@@ -53,3 +53,12 @@ it.each([
   });
   expect(decisions.slice(10_000).filter(Boolean).length / 10_000).toBeCloseTo(share, 1);
 });
+
+it('the policy logs no start of a stream that is repeated', () => {
+  const policy = new LogPolicy(4 * MIB, () => false);
+  const decisions = Array.from({ length: 20_000 }, (_, count) => {
+    const offset = 4096 * (count % 2000);
+    return policy.observe({ offset, length: 4096, precedingBytes: offset } as VolumeIo, 16, 32 * MIB);
+  });
+  expect(decisions).not.toContain(true);
+});
