@@ -96,7 +96,9 @@ it.each(pairs)('from %s to %s', async (from, to) => {
   await sink.close();
   expect(image.equals(sink.contents!())).toBe(true);
   // Data is counted in 4 KiB pages: 513 at the start, 1 and 1, 18 in the middle, and the partial last one.
-  expect(result).toEqual({ sizeBytes: image.length, dataBytes: 533 * 4 * KIB + 777 });
+  // The export's block status skips the zeros around them, so that all of their 37 sub-blocks are copied.
+  const dataBytes = (from === 'an NBD export' ? 37 * 64 : 533 * 4) * KIB + 777;
+  expect(result).toEqual({ sizeBytes: image.length, dataBytes });
   // Holes count only if they had to be read.
   expect(seen.at(-1)).toBeGreaterThanOrEqual(result.dataBytes);
   expect(seen.at(-1)).toBeLessThanOrEqual(image.length);

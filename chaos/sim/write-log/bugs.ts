@@ -66,7 +66,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
   bug('drain-skips-replayed', 'a log without an append of this owner counts as drained', 5, 'unwritten', (log) =>
     wrap(log, 'drain', (run) => () => (log.end === log.appender.first ? Promise.resolve() : run())),
   ),
-  bug('failed-home-drops-data', 'a failed write-home counts as done', 13, 'no-lost-write', ({ homes }) =>
+  bug('failed-home-drops-data', 'a failed write-home counts as done', 1, 'no-lost-write', ({ homes }) =>
     wrap(homes, 'write', (run) => async (...args) => {
       const error = await run(...args);
       return error?.code === 'no-space' ? error : null;
@@ -91,7 +91,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
       return errors.find((error) => error !== null) ?? null;
     }),
   ),
-  bug('applies-in-completion-order', 'the overlay takes frames as they complete', 2, 'no-lost-write', (log) => {
+  bug('applies-in-completion-order', 'the overlay takes frames as they complete', 1, 'no-lost-write', (log) => {
     const { appender } = log;
     const completed: SentFrame[] = [];
     wrap(appender, 'stored', (run) => (frame) => {
@@ -105,7 +105,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
       run(frame);
     });
   }),
-  bug('revives-void-frames', 'a replay ignores where the later epochs start', 1, 'stable-reads', (log) =>
+  bug('revives-void-frames', 'a replay ignores where the later epochs start', 21, 'stable-reads', (log) =>
     changeFrames(log, () => ({ first: Infinity })),
   ),
   bug('reads-pass-the-lock', 'a read sees a change in place before its cancel is stored', 3, 'stable-reads', (log) =>
@@ -114,13 +114,13 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
   bug('homes-pass-the-lock', 'a write-home starts between a change and its cancel', 4, 'no-lost-write', (log) =>
     wrap(log, 'isLocked', (run) => (range) => range instanceof VolumeIo && run(range)),
   ),
-  bug('failed-change-cancels-all', 'a failed change in place cancels its whole range', 5, 'no-lost-write', (log) => {
+  bug('failed-change-cancels-all', 'a failed change in place cancels its whole range', 3, 'no-lost-write', (log) => {
     log.cancels.cancelHomeRecords = (range) => log.cancels.cancel([range]);
   }),
-  bug('failed-change-cancels-nothing', 'a failed change in place appends no cancel', 143, 'stable-reads', (log) => {
+  bug('failed-change-cancels-nothing', 'a failed change in place appends no cancel', 54, 'stable-reads', (log) => {
     log.cancels.cancelHomeRecords = async () => null;
   }),
-  bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 23, 'no-lost-write', (log) => {
+  bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 2, 'no-lost-write', (log) => {
     changeFrames(log, () => ({ confirmed: 0 }));
     wrap(log, 'takeOver', (run) => () => run(0));
   }),
@@ -130,7 +130,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
       return () => (sealed ??= run());
     }),
   ),
-  bug('cancels-split-sector', 'a split sector is cancelled before it is home', 2, 'no-lost-write', (log) => {
+  bug('cancels-split-sector', 'a split sector is cancelled before it is home', 5, 'no-lost-write', (log) => {
     log.cancels.writeEdgesHome = async () => null;
   }),
   bug('keeps-damaged-slots', 'a salvaged slot counts as empty', 3, 'corrupt', ({ slots }) =>
