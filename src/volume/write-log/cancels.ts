@@ -1,5 +1,5 @@
 /**
- * Changes in place that overlap records of the write log. A *cancel* is a record that voids the earlier ones in its range.
+ * Changes in place that overlap records of the write log. A *cancel* voids the earlier records in its range.
  *
  * A replay would undo a change in place that overlaps a record. Such a change therefore:
  *
