@@ -63,7 +63,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
       for (const page of block.pages.values()) if (page.reservations === 0) page.recorded = page.dirty;
     }),
   ),
-  bug('drain-skips-replayed', 'a log without an append of this owner counts as drained', 5, 'unwritten', (log) =>
+  bug('drain-skips-replayed', 'a log without an append of this owner counts as drained', 2, 'unwritten', (log) =>
     wrap(log, 'drain', (run) => () => (log.end === log.appender.first ? Promise.resolve() : run())),
   ),
   bug('failed-home-drops-data', 'a failed write-home counts as done', 1, 'no-lost-write', ({ homes }) =>
@@ -120,7 +120,7 @@ export const WRITE_LOG_BUGS: readonly Bug[] = [
   bug('failed-change-cancels-nothing', 'a failed change in place appends no cancel', 54, 'stable-reads', (log) => {
     log.cancels.cancelHomeRecords = async () => null;
   }),
-  bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 2, 'no-lost-write', (log) => {
+  bug('ignores-lost-frames', 'a takeover takes any gap for the end of the log', 29, 'no-lost-write', (log) => {
     changeFrames(log, () => ({ confirmed: 0 }));
     wrap(log, 'takeOver', (run) => () => run(0));
   }),

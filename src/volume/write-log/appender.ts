@@ -16,6 +16,9 @@ export const FRAMES_IN_FLIGHT = 4;
 const GATHER_MS = 0.2;
 /** Bounds that wait where the clock does not advance between turns of the event loop. */
 const GATHER_TURNS = 100;
+/** A burst waits in total for at most this part of the latest append's duration, and for at most `MAX_BURST_MS`. */
+const BURST_PART = 1 / 4;
+const MAX_BURST_MS = 2;
 
 export interface SentFrame extends Frame {
   readonly records: readonly VolumeIo[];
@@ -55,6 +58,8 @@ export class Appender {
   /** The records of the latest *burst*: those that arrive at an idle log, until its first frame is stored. */
   private burstRecords = 0;
   private isInBurst = false;
+  private burstUntilMs = 0;
+  private appendMs = 0;
 
   constructor(owner: AppenderOwner, options: AppenderOptions) {
     this.owner = owner;
@@ -73,13 +78,8 @@ export class Appender {
 
   /** Queues a write, or a cancel, which has no data. */
   add(record: VolumeIo): void {
-    if (this.isIdle) {
-      // A client that waits for all its writes, as before a flush, tends to send the same number again.
-      this.awaitedRecords = this.burstRecords;
-      this.burstRecords = 0;
-      this.isInBurst = true;
-    }
-    if (this.isInBurst && ++this.burstRecords < this.awaitedRecords) this.startWaiting();
+    if (this.isIdle) this.startBurst();
+    if (this.isInBurst && ++this.burstRecords < this.awaitedRecords) this.startWaiting(this.burstUntilMs);
     this.queue.push(record);
     this.queued++;
     this.schedule();
@@ -91,6 +91,15 @@ export class Appender {
     for (let record = this.queue.shift(); record !== null; record = this.queue.shift()) records.push(record);
     this.queued = 0;
     return records;
+  }
+
+  /** A client that waits for all its writes, as before a flush, tends to send the same number again. */
+  private startBurst(): void {
+    const waitMs = Math.max(GATHER_MS, Math.min(this.appendMs * BURST_PART, MAX_BURST_MS));
+    this.burstUntilMs = this.options.clock.nowMs() + waitMs;
+    this.awaitedRecords = this.burstRecords;
+    this.burstRecords = 0;
+    this.isInBurst = true;
   }
 
   private get maySend(): boolean {
@@ -111,7 +120,7 @@ export class Appender {
   };
 
   private send(): void {
-    const { epoch, codec, slots, pool } = this.options;
+    const { epoch, codec, slots, pool, clock } = this.options;
     const frame: SentFrame = {
       epoch,
       sequence: this.end + this.inFlight.length,
@@ -123,8 +132,10 @@ export class Appender {
     };
     this.inFlight.push(frame);
     const bytes = codec.encode(frame);
+    const sentMs = clock.nowMs();
     slots.append(frame, bytes).then(
       () => {
+        this.appendMs = clock.nowMs() - sentMs;
         pool.release(bytes);
         this.stored(frame);
       },
@@ -168,8 +179,8 @@ export class Appender {
     this.startWaiting();
   }
 
-  private startWaiting(): void {
-    this.gatherUntilMs = this.options.clock.nowMs() + GATHER_MS;
+  private startWaiting(latestMs = Number.POSITIVE_INFINITY): void {
+    this.gatherUntilMs = Math.min(this.options.clock.nowMs() + GATHER_MS, latestMs);
     this.gatherTurns = GATHER_TURNS;
   }
 

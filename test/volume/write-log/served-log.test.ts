@@ -190,19 +190,21 @@ it.each([
   await disk.expectDurableContent();
 });
 
-it('sends a repeated burst of writes as one frame, and a shorter one too', async () => {
+it('sends a repeated burst of writes as one frame, unless it takes too long', async () => {
   const disk = await Disk.start();
-  const countFrames = async (writes: number) => {
+  const countFrames = async (writes: number, gapMs = 0) => {
     const before = disk.budget.counters.frames;
     const acknowledged: Promise<void>[] = [];
     for (let place = 0; place < writes; place++) {
       acknowledged.push(disk.write(place * SUB_BLOCK, SECTOR));
-      if (place === 0) await nextTurn();
+      disk.clock.advance(gapMs);
+      if (place === 0 || gapMs > 0) await nextTurn();
     }
     await Promise.all(acknowledged);
     return disk.budget.counters.frames - before;
   };
-  expect([await countFrames(8), await countFrames(8), await countFrames(3)]).toEqual([2, 1, 1]);
+  expect([await countFrames(8), await countFrames(8), await countFrames(7)]).toEqual([2, 1, 1]);
+  expect(await countFrames(7, 0.15)).toBeGreaterThan(1);
   await disk.expectDurableContent();
 });
 
