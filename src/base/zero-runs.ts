@@ -16,8 +16,12 @@ export interface ByteRun {
   readonly isZero: boolean;
 }
 
-/** `offset` is the position of the piece on its disk. The runs alternate, and cover the piece. */
-export function splitZeroRuns(offset: number, data: Uint8Array): ByteRun[] {
+/**
+ * `offset` is the position of the piece on its disk. The runs alternate, and cover the piece. They split no block of
+ * `blockBytes`, which must divide a grain.
+ */
+export function splitZeroRuns(offset: number, data: Uint8Array, blockBytes = 1): ByteRun[] {
+  const pageBytes = Math.max(PAGE_BYTES, blockBytes);
   const isZero = (start: number, end: number) =>
     data[start] === 0 && ZEROS.compare(data, start, end, 0, end - start) === 0;
   const runs: ByteRun[] = [];
@@ -32,8 +36,8 @@ export function splitZeroRuns(offset: number, data: Uint8Array): ByteRun[] {
   for (let place = 1; place < runs.length; place++) {
     const [before, after] = [runs[place - 1]!, runs[place]!];
     let edge = after.start;
-    if (before.isZero) while (edge + PAGE_BYTES < after.end && isZero(edge, edge + PAGE_BYTES)) edge += PAGE_BYTES;
-    else while (edge - PAGE_BYTES > before.start && isZero(edge - PAGE_BYTES, edge)) edge -= PAGE_BYTES;
+    if (before.isZero) while (edge + pageBytes < after.end && isZero(edge, edge + pageBytes)) edge += pageBytes;
+    else while (edge - pageBytes > before.start && isZero(edge - pageBytes, edge)) edge -= pageBytes;
     before.end = edge;
     after.start = edge;
   }

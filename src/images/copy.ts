@@ -38,6 +38,8 @@ export interface ImageSource {
 export interface ImageSink {
   /** True for a stream, which needs one call at a time and no gaps. Otherwise calls are concurrent and unordered. */
   readonly sequential: boolean;
+  /** A write to a part of such a block is slow. At most 64 KiB. */
+  readonly blockBytes?: number;
   write(offsetBytes: number, data: Uint8Array): Promise<void>;
   zero(offsetBytes: number, lengthBytes: number): Promise<void>;
   /** Called after the last write. Sets the size if the sink has no fixed size, and makes the data durable. */
@@ -214,7 +216,7 @@ class Copier {
     const { sink } = this.options;
     const steps: Promise<void>[] = [];
     if (this.failure !== null) return;
-    for (const { start, end, isZero } of splitZeroRuns(offset, data)) {
+    for (const { start, end, isZero } of splitZeroRuns(offset, data, sink.blockBytes)) {
       const step = isZero
         ? this.zero(offset + start, end - start)
         : this.write(offset + start, data.subarray(start, end));

@@ -155,6 +155,7 @@ export function nbdSource(client: NbdClient): ImageSource {
 export function nbdSink(client: NbdClient): ImageSink {
   return {
     sequential: false,
+    blockBytes: client.info.minBlockBytes,
     write: (offset, data) => client.write(offset, data),
     zero: (offset, length) => client.zero(offset, length),
     async finish(sizeBytes) {
