@@ -65,6 +65,7 @@ const REASONS = [
   'hung-in-flight',
   'name-reserved',
   'no-node',
+  'pool-lost',
   'volume-removed',
 ] as const;
 

@@ -44,6 +44,8 @@ export const FEATURES = {
   trashFollowsNames: 8,
   /** On Ceph, a write log in the `maps` pool acknowledges small writes. */
   writeLog: 8,
+  /** On Ceph, volumes and objects have a storage class, and volumes can move between classes. */
+  classes: 8,
 } as const;
 
 export type Feature = keyof typeof FEATURES;

@@ -15,6 +15,7 @@ export {
   viewOf,
   writeCounter,
 } from './bytes.ts';
+export { classNameProblem, DEFAULT_CLASS, DEFAULT_S3_CLASS, MAX_CLASSES, s3ClassProblem } from './classes.ts';
 export { hostOf, isAddressOf, tcpAddress } from './client-address.ts';
 export { type Clock, DAY_MS, type Timer } from './clock.ts';
 export { batchesOf, CoalescedRuns, collect, forEachBounded, SerialQueue, settleAll, takeAll } from './concurrency.ts';

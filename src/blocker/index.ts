@@ -1,4 +1,8 @@
 export type { BackupParts, PartName } from './backup-parts.ts';
+export { type ClassDefinition, type ClassEntry, unknownClass } from './classes/class-list.ts';
+export type { MoveOutcome } from './classes/mover.ts';
+export { unlessLost } from './classes/pool.ts';
+export type { StoreClasses } from './classes/store-classes.ts';
 export { DiskCache } from './disk-cache/cache.ts';
 export { CacheDirectory } from './disk-cache/disk.ts';
 export { encryptStore } from './encryption/encrypted-store.ts';

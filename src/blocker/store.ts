@@ -22,6 +22,7 @@
  */
 import type { ArchipelagoError, Epoch, Generation, PinnedDirectory, VolumeId } from '../base/index.ts';
 import type { BackupParts } from './backup-parts.ts';
+import type { StoreClasses } from './classes/store-classes.ts';
 import type { StoreKeys } from './encryption/store-keys.ts';
 import type { SpaceMeter } from './space-meter.ts';
 import type { UploadGate } from './upload-gate.ts';
@@ -53,6 +54,9 @@ export interface ObjectName {
   /** The index of the block for which the object was created. */
   readonly index: number;
 }
+
+/** Returns the storage class in which a generation of a volume creates its objects. The result must never change. */
+export type ClassOf = (generation: Generation) => string;
 
 /** A part of a block object. The ranges of one call must ascend, and must neither be empty nor overlap. */
 export interface ObjectRange {
@@ -204,8 +208,8 @@ export interface VolumeStore {
    */
   writeHeader(bytes: Uint8Array, after?: Promise<void>): Promise<void>;
   /**
-   * Rejects with `no-space` if a write of new data would. Any probe object that the store creates is named by
-   * `generation`. Absent if the driver cannot determine this.
+   * Rejects with `no-space` if a write of new data would, in the class of the volume's future generations. Any probe
+   * object that the store creates is named by `generation`. Absent if the driver cannot determine this.
    */
   expectFreeSpace?(generation: Generation): Promise<void>;
   /**
@@ -450,6 +454,8 @@ export interface BlockStore {
   readonly cipher?: RecordCipher | undefined;
   /** Admission control for uploads; `writeBlock` passes through it. Absent if the store has no size limit. */
   readonly uploads?: UploadGate;
+  /** Absent if the store has only the default class. Such a store ignores the classes in calls. */
+  readonly classes?: StoreClasses | undefined;
   /** Absent if the driver needs no reserve for metadata. */
   readonly indexReserve?: IndexReserve;
   /** Only a directory store has it. */
@@ -463,8 +469,9 @@ export interface BlockStore {
    * with `stale-epoch` if a higher epoch has taken over.
    * @param clean true if the previous owner has drained and has sent its unsynced objects to this node. Otherwise
    * `sync` must cover everything that the previous owner may have left unsynced.
+   * @param classOf is required if the volume can have another class than the default one.
    */
-  takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover>;
+  takeOver(volume: VolumeId, epoch: Epoch, clean: boolean, classOf?: ClassOf): Promise<Takeover>;
   /**
    * Seals a log without taking it over: `isUnsealed` is false from now on for every owner with an epoch below `below`
    * whose takeover had returned before this call. A seal is no fence, so those owners can still change the log. It
@@ -498,7 +505,7 @@ export interface BlockStore {
    * error the object may or may not exist, and the name must not be reused. The store owns `bytes` until the promise
    * settles.
    */
-  writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void>;
+  writeBlock(generation: Generation, index: number, bytes: Uint8Array, className?: string): Promise<void>;
   /** Reads a page, or fails with `not-found`. The caller owns the result and must verify its checksum. */
   readPage(generation: Generation, sequence: number): Promise<Uint8Array>;
   /**
@@ -519,7 +526,8 @@ export interface BlockStore {
   readSlots?(volume: VolumeId): Promise<(Uint8Array | null)[]>;
   /**
    * Lists the names in the generations that `wanted` selects, unordered and in bounded batches. Every name that exists
-   * throughout the listing is included; one that is created or removed meanwhile may or may not be.
+   * throughout the listing is included; one that is created, removed or moved to another class meanwhile may or may
+   * not be. A name appears once for each class that has it.
    */
   list(
     kind: CollectedKind,
@@ -547,9 +555,10 @@ export interface BlockStore {
   objectExists(name: ObjectName): Promise<boolean>;
   /** Returns true if an interrupted fence has moved the object into this log, from which a takeover puts it back. */
   isDisplaced?(name: ObjectName, volume: VolumeId): Promise<boolean>;
-  status(): Promise<StoreStatus>;
+  /** The space is that of one class, by default of the default class. */
+  status(className?: string): Promise<StoreStatus>;
   /** Absent if a write log would gain nothing. */
-  measureLogSpace?(): Promise<LogSpace>;
+  measureLogSpace?(className?: string): Promise<LogSpace>;
   /** Returns the part of `usedBytes` that the driver has allocated in advance. Absent if it needs no reserve. */
   reserveBytes?(): Promise<number>;
   close(): Promise<void>;

@@ -5,13 +5,15 @@
  *     {"format":"archipelago-store","version":1,"clusterId":"…"}
  *     {"format":"archipelago-store","version":2,"clusterId":"…","incarnation":3}
  *     {"format":"archipelago-store","version":3,"clusterId":"…","incarnation":0,"keyId":"…"}
+ *     {"format":"archipelago-rados-store","version":4,"clusterId":"…","incarnation":0,"class":"cold"}
  *
  * A store has the lowest version that can describe it, so that exactly those releases refuse it that lack incarnations
- * (version 2) or encryption (version 3).
+ * (version 2), encryption (version 3) or storage classes (version 4).
  */
 import { ArchipelagoError } from '../base/index.ts';
 
-const VERSION = 3;
+const KEYS_VERSION = 3;
+const VERSION = 4;
 const KEY_ID = /^[0-9a-f]{16}$/;
 
 export interface Superblock {
@@ -20,14 +22,21 @@ export interface Superblock {
   readonly incarnation: number;
   /** The id of the store key. Absent in a plain store. */
   readonly keyId?: string | undefined;
+  /** Set if the store has a list of classes: the class of this pool. The maps pool names the default class. */
+  readonly class?: string | undefined;
 }
 
-export function encodeSuperblock(format: string, { clusterId, incarnation, keyId }: Superblock): Uint8Array {
-  const content =
-    incarnation === 0 && keyId === undefined
-      ? { format, version: 1, clusterId }
-      : { format, version: keyId === undefined ? 2 : VERSION, clusterId, incarnation, keyId };
+export function encodeSuperblock(format: string, superblock: Superblock): Uint8Array {
+  const { clusterId, incarnation, keyId, class: className } = superblock;
+  const version = versionOf(superblock);
+  const content = { format, version, clusterId, ...(version > 1 && { incarnation, keyId, class: className }) };
   return Buffer.from(`${JSON.stringify(content)}\n`);
+}
+
+function versionOf(superblock: Superblock): number {
+  if (superblock.class !== undefined) return VERSION;
+  if (superblock.keyId !== undefined) return KEYS_VERSION;
+  return superblock.incarnation === 0 ? 1 : 2;
 }
 
 /**
@@ -57,19 +66,23 @@ export function decodeSuperblock(
       hint: 'point this node at the store of its own cluster',
     });
   }
-  const { incarnation = 0, keyId } = found;
+  return { clusterId: found.clusterId, ...decodeFields(found, found.version, place) };
+}
+
+function decodeFields(found: Fields, version: number, place: string): Omit<Superblock, 'clusterId'> {
+  const { incarnation = 0, keyId, class: className } = found;
   if (typeof incarnation !== 'number' || !Number.isSafeInteger(incarnation) || incarnation < 0)
     throw damaged(place, null);
-  const plain = { clusterId: found.clusterId, incarnation };
-  if (found.version < VERSION && keyId === undefined) return plain;
-  if (found.version < VERSION || typeof keyId !== 'string' || !KEY_ID.test(keyId)) throw damaged(place, null);
+  if (version === VERSION ? typeof className !== 'string' : className !== undefined) throw damaged(place, null);
+  const plain = { incarnation, ...(typeof className === 'string' && { class: className }) };
+  if (version !== KEYS_VERSION && keyId === undefined) return plain;
+  if (version < KEYS_VERSION || typeof keyId !== 'string' || !KEY_ID.test(keyId)) throw damaged(place, null);
   return { ...plain, keyId };
 }
 
-function parse(
-  bytes: Uint8Array,
-  place: string,
-): Partial<Record<'format' | 'version' | keyof Superblock, unknown>> | null {
+type Fields = Partial<Record<'format' | 'version' | keyof Superblock, unknown>>;
+
+function parse(bytes: Uint8Array, place: string): Fields | null {
   try {
     return JSON.parse(Buffer.from(bytes).toString()) as ReturnType<typeof parse>;
   } catch (error) {

@@ -46,13 +46,13 @@ export function encryptStore(store: NodeStore, master: MasterKey, xts = installe
     backups: sealParts(store.backups, master),
     immutableObject: (generation, index, reader) =>
       new EncryptedObject(store.immutableObject(generation, index, reader), keyOf(generation), xts),
-    writeBlock: (generation, index, bytes) =>
-      writeBlock(store, xts, { generation, index, key: keyOf(generation) }, bytes),
+    writeBlock: (generation, index, bytes, className) =>
+      writeBlock(store, xts, { generation, index, key: keyOf(generation) }, bytes, className),
     restoreBlock: (name, bytes) => restoreBlock(store, xts, keyOf(name.generation), name, bytes),
     readPage: async (generation, sequence) =>
       unseal(master, pageName(generation, sequence), await store.readPage(generation, sequence)),
-    async takeOver(volume, epoch, clean) {
-      const takeover = await store.takeOver(volume, epoch, clean);
+    async takeOver(volume, epoch, clean, classOf) {
+      const takeover = await store.takeOver(volume, epoch, clean, classOf);
       return { ...takeover, store: encryptVolumeStore(takeover.store, master, keyOf, xts) };
     },
   });
@@ -101,13 +101,14 @@ async function writeBlock(
   xts: SectorCipher,
   object: ObjectName & ObjectKey,
   plaintext: Uint8Array,
+  className: string | undefined,
 ): Promise<void> {
   // The alignment of the buffer decides whether the file store uses direct I/O.
   const pool = isPageAligned(plaintext) ? pageAlignedBuffers : buffers;
   const block = pool.take(roundUpToSectors(plaintext.length));
   try {
     encryptBlock(xts, object, plaintext, block);
-    await store.writeBlock(object.generation, object.index, block);
+    await store.writeBlock(object.generation, object.index, block, className);
   } finally {
     pool.release(block);
   }

@@ -49,6 +49,8 @@ export const NOTE = 5;
 export const COPY = 6;
 /** A slot of a write log. */
 export const WRITES = 7;
+/** The list of classes. */
+export const CLASSES = 8;
 
 /** The extended attributes of a header object. */
 export const EPOCH_ATTRIBUTE = 0;
@@ -58,22 +60,28 @@ export const SLOTS_ATTRIBUTE = 2;
 export const MAPS_POOL = 0;
 export const BLOCKS_POOL = 1;
 
+/** The higher bits of the kind of a block object select a further pool. */
+const POOL_SHIFT = 8;
+
+export const inPool = (kind: typeof BLOCK, pool: number) => (pool === BLOCKS_POOL ? kind : kind | (pool << POOL_SHIFT));
+
+export const isBlock = (kind: number) => kind % (1 << POOL_SHIFT) === BLOCK;
+
+export function poolOf(kind: number, first: number): number {
+  if (kind === SUPERBLOCK) return first;
+  return isBlock(kind) ? kind >> POOL_SHIFT || BLOCKS_POOL : MAPS_POOL;
+}
+
 /** Several ranges of an object: offsets and non-empty buffers in turn. */
 export type Extents = readonly (number | Uint8Array)[];
 
 export interface NativeBinding {
   /** `completed` is called on the main thread after (slot, result) pairs have been written to `results`. */
   open(results: Int32Array, completed: (count: number) => void): NativeCluster;
-  /** The slot's text names the step that failed: `configuration`, `connection` or a pool. */
-  connect(
-    cluster: NativeCluster,
-    slot: number,
-    user: string,
-    conf: string,
-    mapsPool: string,
-    blocksPool: string,
-    namespace: string,
-  ): void;
+  /** The slot's text names the step that failed: `configuration` or `connection`. */
+  connect(cluster: NativeCluster, slot: number, user: string, conf: string): void;
+  /** Completes with Ceph's id of the pool. Until then, operations in `pool` fail as in a deleted pool. */
+  openPool(cluster: NativeCluster, slot: number, pool: number, name: string, namespace: string): void;
   mutate(
     cluster: NativeCluster,
     slot: number,

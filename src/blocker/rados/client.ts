@@ -1,6 +1,7 @@
 /**
- * The client for a Ceph cluster. Reads, writes and each kind of blocking call have their own window of numbered slots,
- * because a stalled OSD blocks each in its own way: a write needs all replicas, a read only the primary.
+ * The client for a Ceph cluster. Reads, writes and each kind of blocking call have their own window, because a
+ * stalled OSD blocks each in its own way: a write needs all replicas, a read only the primary. The pool of each storage
+ * class has windows of its own, so that its stall delays no other.
  *
  * Operation objects are pooled, so an operation allocates no promise and no closure. An operation references its buffer
  * until it completes: librados accesses that memory from its own threads, so no timeout releases it earlier. Operations
@@ -11,7 +12,17 @@
  * only within one of them.
  */
 import { assert, type Clock, type Log, pause, type Timer, type VolumeId } from '../../base/index.ts';
-import { BLOCK, type Extents, loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
+import {
+  BLOCKS_POOL,
+  CLASSES,
+  type Extents,
+  isBlock,
+  loadBinding,
+  MAPS_POOL,
+  type NativeBinding,
+  type NativeCluster,
+  poolOf,
+} from './binding.ts';
 import { BLOCKLISTED, CLOSED, connectError } from './errors.ts';
 import { keyError } from './key-types.ts';
 import { CALL_LIMITS, CALL_SLOTS, READ_LIMITS, READ_SLOTS, streamLimits, WRITE_SLOTS, writeLimits } from './limits.ts';
@@ -23,10 +34,12 @@ import { Window, type WindowLimits } from './window.ts';
 const SLOW_MS = 10_000;
 const SLOW_CHECK_MS = 2000;
 const CLOSE_CHECK_MS = 10;
+/** The most results that the binding delivers in one call. */
+const RESULTS_AT_ONCE = 4096;
 
 /** `read` is asynchronous in librados. Each of the others blocks its own threads of the binding. */
 type CallKind = 'read' | 'monitors' | 'listing' | 'extents';
-type NativeCall = (cluster: NativeCluster, slot: number, binding: NativeBinding) => void;
+export type NativeCall = (cluster: NativeCluster, slot: number, binding: NativeBinding) => void;
 
 interface CallReply {
   readonly result: number;
@@ -69,10 +82,22 @@ export class RadosOperation {
   flow = 0;
   chargedBytes = 0;
   next: RadosOperation | null = null;
+  /** Set when the operation is submitted, unless it is a call. */
+  lane: Lane | null = null;
+  /** Set when the operation starts. */
+  window: Window<RadosOperation> | null = null;
+  windowSlot = 0;
 
   get sizeBytes(): number {
     return this.extents === null ? (this.bytes?.byteLength ?? 0) : this.length;
   }
+}
+
+/** The limits of the operations in one pool. */
+interface Lane {
+  readonly reads: Window<RadosOperation>;
+  readonly writes: Window<RadosOperation>;
+  readonly streams: StreamLimiter<RadosOperation>;
 }
 
 export interface RadosConnection {
@@ -96,38 +121,39 @@ export class RadosClient {
   private readonly cluster: NativeCluster;
   /** The same as `cluster` unless streams are isolated. */
   private readonly streamCluster: NativeCluster;
-  private readonly streams: StreamLimiter<RadosOperation>;
-  /** The windows have consecutive ranges of the binding's slots. */
-  private readonly ranges: { readonly window: Window<RadosOperation>; readonly first: number; readonly end: number }[] =
-    [];
-  private readonly reads = this.addWindow(READ_SLOTS, READ_LIMITS);
-  private readonly writes = this.addWindow(WRITE_SLOTS, writeLimits(Number.POSITIVE_INFINITY));
-  private readonly calls: Record<CallKind, Window<RadosOperation>> = {
-    read: this.reads,
-    monitors: this.addWindow(CALL_SLOTS, CALL_LIMITS),
-    listing: this.addWindow(CALL_SLOTS, CALL_LIMITS),
-    extents: this.addWindow(CALL_SLOTS, CALL_LIMITS),
-  };
+  private readonly connection: RadosConnection;
+  /** The operations in flight, by the binding's slot. */
+  private readonly inFlight: (RadosOperation | null)[] = [];
+  private readonly freeSlots: number[] = [];
+  private readonly windows: Window<RadosOperation>[] = [];
+  /** By pool. Without classes, the blocks pool shares the lane of the maps pool. */
+  private readonly lanes: Lane[];
+  /** The pools that were opened, by their number. `id` is Ceph's. */
+  private readonly pools = new Map<number, { readonly name: string; id: number | null }>();
+  private readonly calls: Record<CallKind, Window<RadosOperation>>;
+  private osdCount = Number.POSITIVE_INFINITY;
   private readonly idle: RadosOperation[] = [];
   private readonly clock: Clock;
   private readonly log: Log;
   private timer: Timer | null = null;
   private slowReported = false;
   private isClosing = false;
-  private readonly onBlocklisted: () => void;
 
-  private constructor(clock: Clock, log: Log, { onBlocklisted, isolatesStreams }: RadosConnection) {
-    this.onBlocklisted = onBlocklisted;
+  private constructor(clock: Clock, log: Log, connection: RadosConnection) {
+    this.connection = connection;
     this.clock = clock;
     this.log = log;
     this.binding = loadBinding();
     this.cluster = this.openCluster();
-    this.streamCluster = isolatesStreams ? this.openCluster() : this.cluster;
-    this.streams = new StreamLimiter(clock, (operation) => this.enterWindow(operation));
+    this.streamCluster = connection.isolatesStreams ? this.openCluster() : this.cluster;
+    const lane = this.newLane();
+    this.lanes = [lane, lane];
+    const blocking = () => this.addWindow(CALL_SLOTS, CALL_LIMITS);
+    this.calls = { read: lane.reads, monitors: blocking(), listing: blocking(), extents: blocking() };
   }
 
   private openCluster(): NativeCluster {
-    const results = new Int32Array(2 * this.ranges.at(-1)!.end);
+    const results = new Int32Array(2 * RESULTS_AT_ONCE);
     return this.binding.open(results, (count) => this.deliver(results, count));
   }
 
@@ -137,32 +163,88 @@ export class RadosClient {
 
   static async connect(connection: RadosConnection, clock: Clock, log: Log): Promise<RadosClient> {
     const client = new RadosClient(clock, log, connection);
-    const { user, confFile, mapsPool, blocksPool, namespace } = connection;
-    const replies = await client.callEach((cluster, slot, binding) =>
-      binding.connect(cluster, slot, user, confFile, mapsPool, blocksPool, namespace),
-    );
-    const failure = replies.find(({ result }) => result < 0);
-    if (failure !== undefined) {
+    try {
+      await client.connectToMonitors();
+      await client.openPool(MAPS_POOL, connection.mapsPool);
+      await client.openPool(BLOCKS_POOL, connection.blocksPool).catch(async (error: unknown) => {
+        // The other classes work without the default one.
+        const list = await client.call('read', (cluster, slot, binding) => binding.stat(cluster, slot, CLASSES, 0, 0));
+        if (list.result < 0) throw error;
+      });
+    } catch (error) {
       await client.close();
-      const { result, text: step } = failure;
-      const ofKey = step === 'connection' ? keyError(result, confFile, user, client.binding.libradosVersion()) : null;
-      throw ofKey ?? connectError(result, step, user, confFile);
+      throw error;
     }
     client.watch();
     return client;
   }
 
+  private async connectToMonitors(): Promise<void> {
+    const { user, confFile } = this.connection;
+    const replies = await this.callEach((cluster, slot, binding) => binding.connect(cluster, slot, user, confFile));
+    const failure = replies.find(({ result }) => result < 0);
+    if (failure === undefined) return;
+    const { result, text: step } = failure;
+    const ofKey = step === 'connection' ? keyError(result, confFile, user, this.binding.libradosVersion()) : null;
+    throw ofKey ?? connectError(result, step, user, confFile);
+  }
+
+  /** Returns the number for a further pool. */
+  addPool(): number {
+    return this.lanes.push(this.newLane()) - 1;
+  }
+
+  separateBlocksPool(): void {
+    if (this.lanes[BLOCKS_POOL] === this.lanes[MAPS_POOL]) this.lanes[BLOCKS_POOL] = this.newLane();
+  }
+
+  /** Looks the name up. A repetition replaces the pool if another one has that name now. */
+  async openPool(pool: number, name: string): Promise<void> {
+    const { user, confFile, namespace } = this.connection;
+    const opened = { name, id: null as number | null };
+    this.pools.set(pool, opened);
+    const open: NativeCall = (cluster, slot, binding) => binding.openPool(cluster, slot, pool, name, namespace);
+    const replies = this.isClosing ? [{ result: CLOSED }] : await this.callEach(open);
+    const result = Math.min(...replies.map((reply) => reply.result));
+    if (result < 0) throw connectError(result, `pool '${name}'`, user, confFile);
+    opened.id = result;
+  }
+
+  /** Returns Ceph's id of a pool, or null if it is not open. */
+  idOf(pool: number): number | null {
+    return this.pools.get(pool)?.id ?? null;
+  }
+
+  nameOf(pool: number): string {
+    return this.pools.get(pool)?.name ?? String(pool);
+  }
+
+  private newLane(): Lane {
+    const streams = new StreamLimiter<RadosOperation>(this.clock, (operation) => this.enterWindow(operation));
+    streams.limits = streamLimits(this.osdCount);
+    const writes = this.addWindow(WRITE_SLOTS, writeLimits(this.osdCount));
+    return { reads: this.addWindow(READ_SLOTS, READ_LIMITS), writes, streams };
+  }
+
   private addWindow(slots: number, limits: WindowLimits): Window<RadosOperation> {
-    const first = this.ranges.at(-1)?.end ?? 0;
-    const window = new Window<RadosOperation>(slots, limits, (slot, operation) => this.start(first + slot, operation));
-    this.ranges.push({ window, first, end: first + slots });
+    const window = new Window<RadosOperation>(slots, limits, (windowSlot, operation) => {
+      const slot = this.freeSlots.pop() ?? this.inFlight.length;
+      this.inFlight[slot] = operation;
+      operation.window = window;
+      operation.windowSlot = windowSlot;
+      this.start(slot, operation);
+    });
+    this.windows.push(window);
     return window;
   }
 
   /** Sizes the limits for writes and streams. Until then they are those for a large cluster. */
   setOsdCount(count: number): void {
-    this.writes.limits = writeLimits(count);
-    this.streams.limits = streamLimits(count);
+    this.osdCount = count;
+    for (const { writes, streams } of this.lanes) {
+      writes.limits = writeLimits(count);
+      streams.limits = streamLimits(count);
+    }
   }
 
   /** Returns a pooled operation for the caller to fill in and `submit`. */
@@ -178,28 +260,31 @@ export class RadosClient {
       return;
     }
     operation.startedMs = this.clock.nowMs();
+    const lane = this.lanes[poolOf(operation.kind, operation.first)]!;
+    operation.lane = lane;
     if (operation.isStream) {
-      this.streams.submit(operation);
+      lane.streams.submit(operation);
       return;
     }
-    if (operation.kind === BLOCK) this.streams.recordSmall(operation.requester, operation.startedMs);
+    if (isBlock(operation.kind)) lane.streams.recordSmall(operation.requester, operation.startedMs);
     this.enterWindow(operation);
   }
 
   private enterWindow(operation: RadosOperation): void {
     const { steps, volume, kind } = operation;
+    const { reads, writes } = operation.lane!;
     if (steps === 0 && volume === null) {
       // A generation belongs to one volume, image or gateway.
       operation.flow = operation.first;
-      this.reads.submit(operation);
+      reads.submit(operation);
       return;
     }
     // Other writes have one flow for each kind of object.
     operation.flow = volume ?? -1 - kind;
     // The gateway limits the memory of uploads, and guarantees each account a share.
-    const isUpload = volume === null && kind === BLOCK;
+    const isUpload = volume === null && isBlock(kind);
     if (steps !== 0 && !isUpload) operation.chargedBytes = operation.sizeBytes;
-    this.writes.submit(operation);
+    writes.submit(operation);
   }
 
   private start(slot: number, operation: RadosOperation): void {
@@ -225,20 +310,18 @@ export class RadosClient {
   }
 
   private deliver(results: Int32Array, count: number): void {
-    const { ranges } = this;
     for (let at = 0; at < count; at++) {
       const slot = results[2 * at] as number;
       const result = results[2 * at + 1] as number;
-      if (result === BLOCKLISTED) this.onBlocklisted();
-      let range = 0;
-      while (slot >= ranges[range]!.end) range++;
-      const { window, first } = ranges[range]!;
-      const operation = window.slots[slot - first];
+      if (result === BLOCKLISTED) this.connection.onBlocklisted();
+      const operation = this.inFlight[slot];
       assert(operation != null, 'a completed operation was submitted');
       // A call takes its text before the slot is reused.
       operation.target?.completed(operation, result);
-      window.release(slot - first);
-      if (operation.isStream) this.streams.release(operation);
+      this.inFlight[slot] = null;
+      this.freeSlots.push(slot);
+      operation.window!.release(operation.windowSlot);
+      if (operation.isStream) operation.lane!.streams.release(operation);
       this.recycle(operation);
     }
   }
@@ -255,6 +338,8 @@ export class RadosClient {
     operation.bytes = null;
     operation.extents = null;
     operation.steps = 0;
+    operation.first = 0;
+    operation.second = 0;
     operation.epoch = 0;
     operation.offset = 0;
     operation.length = 0;
@@ -264,10 +349,19 @@ export class RadosClient {
 
   /** Makes a call off the data path. Resolves to the librados result and the call's text output. */
   call(kind: CallKind, start: NativeCall): Promise<CallReply> {
-    return this.isClosing ? Promise.resolve({ result: CLOSED, text: '' }) : this.submitCall(kind, start, this.cluster);
+    return this.callUnlessClosing(this.calls[kind], start);
   }
 
-  private submitCall(kind: CallKind, start: NativeCall, cluster: NativeCluster): Promise<CallReply> {
+  /** Like a `read` call, in the window of a pool. */
+  callIn(pool: number, start: NativeCall): Promise<CallReply> {
+    return this.callUnlessClosing(this.lanes[pool]!.reads, start);
+  }
+
+  private async callUnlessClosing(window: Window<RadosOperation>, start: NativeCall): Promise<CallReply> {
+    return this.isClosing ? { result: CLOSED, text: '' } : this.submitCall(window, start, this.cluster);
+  }
+
+  private submitCall(window: Window<RadosOperation>, start: NativeCall, cluster: NativeCluster): Promise<CallReply> {
     return new Promise((resolve) => {
       let usedSlot = 0;
       const operation = this.take({
@@ -278,12 +372,12 @@ export class RadosClient {
         usedSlot = slot;
         start(cluster, slot, this.binding);
       };
-      this.calls[kind].submit(operation);
+      window.submit(operation);
     });
   }
 
   private callEach(start: NativeCall): Promise<CallReply[]> {
-    return Promise.all(this.clusters.map((cluster) => this.submitCall('monitors', start, cluster)));
+    return Promise.all(this.clusters.map((cluster) => this.submitCall(this.calls.monitors, start, cluster)));
   }
 
   /** Runs one operation and resolves to its result. `fill` sets the operation's fields. */
@@ -299,12 +393,12 @@ export class RadosClient {
     this.timer = this.clock.setTimer(SLOW_CHECK_MS, () => {
       const nowMs = this.clock.nowMs();
       let [slow, waiting] = [0, 0];
-      for (const { window } of this.ranges) {
+      for (const window of this.windows) {
         for (const operation of window.slots) if (operation !== null && nowMs - operation.startedMs > SLOW_MS) slow++;
         waiting += window.waiting;
         window.dropIdleFlows();
       }
-      this.streams.dropIdleFlows();
+      for (const { streams } of this.lanes) streams.dropIdleFlows();
       if (slow > 0 && !this.slowReported)
         this.log.warn({ slow, waiting }, 'Ceph has not responded for some time; I/O is waiting');
       if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph is responding again');
@@ -320,8 +414,7 @@ export class RadosClient {
   async close(): Promise<void> {
     this.isClosing = true;
     // An operation waits, in a window or in the limiter, only while another is in flight.
-    while (this.ranges.some(({ window }) => window.slots.some((operation) => operation !== null)))
-      await pause(this.clock, CLOSE_CHECK_MS);
+    while (this.freeSlots.length < this.inFlight.length) await pause(this.clock, CLOSE_CHECK_MS);
     this.timer?.cancel();
     await this.callEach((cluster, slot, binding) => binding.close(cluster, slot));
     for (const cluster of this.clusters) this.binding.dispose(cluster);

@@ -28,7 +28,7 @@ const REFUSAL = {
     'its open sessions keep the old ones',
 } as const;
 
-const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>([
+const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string; reason?: 'pool-lost' }>([
   [ERRNO.ENOENT, { code: 'not-found', what: 'does not exist' }],
   [ERRNO.EEXIST, { code: 'exists', what: 'already exists' }],
   [ERRNO.ECANCELED, { code: 'stale-epoch', what: 'belongs to an owner with a higher epoch' }],
@@ -38,6 +38,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     {
       code: 'io-error',
       what: 'is in a pool that no longer exists',
+      reason: 'pool-lost',
       hint: 'no copy of the data is left in Ceph; see docs/guides/disaster-recovery.md',
     },
   ],
@@ -74,8 +75,8 @@ export function radosError(result: number, what: string): ArchipelagoError {
       hint: 'see `ceph -s` and the logs of the OSDs',
     });
   }
-  const { code, hint } = known;
-  return new ArchipelagoError(code, `${what} ${known.what}`, hint === undefined ? {} : { hint });
+  const { code, what: problem, ...details } = known;
+  return new ArchipelagoError(code, `${what} ${problem}`, details);
 }
 
 /** `step` is the failed step as the binding reports it. */

@@ -99,7 +99,7 @@ export class RadosInspector {
   }
 
   checkAccess(): Promise<void> {
-    return requireAccess(this.client, this.place);
+    return requireAccess(this.client, this.place, new Superblocks(this.client, this.place));
   }
 
   /** Checks the key, or that the store needs none. */

@@ -1,11 +1,14 @@
 /** Lists and removes objects in the pools, for GC. librados lists a pool in hash order, so names are unordered. */
 import type { Generation, VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
-import type { CollectedKind, ListingCursor, ObjectName, RemovalResult } from '../store.ts';
-import { BLOCK, BLOCKS_POOL, MAPS_POOL, PAGE } from './binding.ts';
+import type { Placement } from '../classes/placement.ts';
+import { unlessLost } from '../classes/pool.ts';
+import type { ListingCursor, ObjectName, RemovalResult } from '../store.ts';
+import { MAPS_POOL } from './binding.ts';
+import type { ClassPool } from './class-pool.ts';
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';
-import { storedBytes } from './space-meter.ts';
+import { type KindOf, storedBytes } from './space-meter.ts';
 import { removeObject } from './volume-log.ts';
 
 /** The number of concurrent removals. */
@@ -16,20 +19,54 @@ const PARALLEL = 16;
  */
 const READ_AHEAD_BATCHES = 2048 / LIST_BATCH;
 
+/** The size of a pool's hash order. */
+const POSITIONS = 2 ** 32;
+
 let lastListing = 0;
 
 const OBJECT_NAME = /^block\.([0-9a-f]{16})\.([0-9a-f]{8,})$/;
 const PAGE_NAME = /^page\.([0-9a-f]{16})\.([0-9a-f]{16})$/;
 const LOG_NAME = /^(?:header\.([0-9a-f]{16})|(?:journal|writes)\.([0-9a-f]{16})\.[0-9a-f]{8})$/;
 
-export async function* listNames(
+export function listPages(client: RadosClient, wanted: (generation: Generation) => boolean, cursor?: ListingCursor) {
+  return listNames(batchesOf(client, MAPS_POOL, cursor), PAGE_NAME, wanted);
+}
+
+/** Lists one class after the other. The cursor has the id of a class above the position in its pool. */
+export async function* listBlocks(
   client: RadosClient,
-  kind: CollectedKind,
+  placement: Placement<ClassPool>,
   wanted: (generation: Generation) => boolean,
   cursor: ListingCursor = { position: 0 },
 ): AsyncGenerator<readonly ObjectName[]> {
-  const [pool, pattern] = kind === 'object' ? [BLOCKS_POOL, OBJECT_NAME] : [MAPS_POOL, PAGE_NAME];
-  for await (const lines of batchesOf(client, pool, cursor)) {
+  if (placement.hasClasses) await placement.refresh();
+  const { pools, list } = placement;
+  for (const [place, pool] of pools.entries()) {
+    const first = (list.classes[place - 1]?.id ?? 0) * POSITIONS;
+    if (cursor.position >= first + POSITIONS || (await unlessLost(pool.open())) === null) continue;
+    const inPool = { position: Math.max(0, cursor.position - first) };
+    for await (const names of listNames(batchesOf(client, pool.number, inPool), OBJECT_NAME, wanted)) {
+      cursor.position = first + inPool.position;
+      yield names;
+    }
+  }
+}
+
+export async function countBlocks(client: RadosClient, pool: number, limit: number): Promise<number> {
+  let count = 0;
+  for await (const names of listNames(batchesOf(client, pool), OBJECT_NAME, () => true)) {
+    count += names.length;
+    if (count >= limit) return limit;
+  }
+  return count;
+}
+
+async function* listNames(
+  batches: AsyncIterable<string[]>,
+  pattern: RegExp,
+  wanted: (generation: Generation) => boolean,
+): AsyncGenerator<readonly ObjectName[]> {
+  for await (const lines of batches) {
     const names: ObjectName[] = [];
     for (const line of lines) {
       const found = pattern.exec(line);
@@ -82,15 +119,16 @@ export async function* batchesOf(
 
 export async function removeNames(
   client: RadosClient,
-  kind: CollectedKind,
+  kindOf: KindOf,
   names: readonly ObjectName[],
 ): Promise<RemovalResult> {
-  const type = kind === 'object' ? BLOCK : PAGE;
   let count = 0;
   let bytes = 0;
-  const removeOne = async ({ generation, index }: ObjectName): Promise<void> => {
-    const stored = await storedBytes(client, type, generation, index);
-    if (stored === null || !(await removeObject(client, type, generation, index))) return;
+  const removeOne = async (name: ObjectName): Promise<void> => {
+    const kind = await kindOf(name);
+    if (kind === null) return;
+    const stored = await storedBytes(client, kind, name.generation, name.index);
+    if (stored === null || !(await removeObject(client, kind, name.generation, name.index))) return;
     count++;
     bytes += stored;
   };

@@ -3,9 +3,8 @@ import { type ArchipelagoError, assert, EMPTY, type Generation, type VolumeId } 
 import { objectExists, objectMissing, refuse } from '../errors.ts';
 import { readJoined } from '../joined-read.ts';
 import { dataRanges, measureRanges } from '../ranges.ts';
-import type { BlockObject, ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
+import type { ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
 import {
-  BLOCK,
   CREATE_EXCLUSIVE,
   EVEN_WHEN_FULL,
   type Extents,
@@ -25,15 +24,17 @@ import { extentsOfWrites } from './operation-shapes.ts';
 import type { RadosVolumeStore } from './volume-store.ts';
 
 /** An allocation hint for the OSD: this is the default block size, and an object never exceeds its block. */
-const EXPECTED_OBJECT_BYTES = 4 << 20;
+export const EXPECTED_OBJECT_BYTES = 4 << 20;
 /** The OSD reads the extents of an operation one after another. Each costs about as much as sending this many bytes. */
 const READ_GAP_BYTES = 32 << 10;
-const CREATE = CREATE_EXCLUSIVE | STAMP | HINT | WRITE;
+export const CREATE = CREATE_EXCLUSIVE | STAMP | HINT | WRITE;
 
 export class RadosObject implements WritableBlockObject, OperationTarget, ChangeTarget {
   readonly generation: Generation;
   readonly index: number;
   private readonly client: RadosClient;
+  /** Selects the pool. */
+  private readonly kind: number;
   /** Null for a read-only handle. */
   private readonly volume: RadosVolumeStore | null;
   private readonly requester: VolumeId | null;
@@ -43,10 +44,11 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
   constructor(
     client: RadosClient,
     volume: RadosVolumeStore | null,
-    generation: Generation,
-    index: number,
+    kind: number,
+    { generation, index }: ObjectName,
     reader?: VolumeId,
   ) {
+    this.kind = kind;
     this.requester = volume?.volume ?? reader ?? null;
     this.client = client;
     this.volume = volume;
@@ -162,7 +164,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget, Change
     operation.waiter = waiter;
     operation.requester = this.requester;
     operation.isStream = isStream;
-    operation.kind = BLOCK;
+    operation.kind = this.kind;
     operation.first = this.generation;
     operation.second = this.index;
     return operation;
@@ -197,23 +199,19 @@ function extentsOf(ranges: readonly ObjectRange[]): Extents {
   return extents;
 }
 
-export function immutableObject(
-  client: RadosClient,
-  generation: Generation,
-  index: number,
-  reader?: VolumeId,
-): BlockObject {
-  return new RadosObject(client, null, generation, index, reader);
-}
-
 /**
  * Replaces or creates the object in one atomic operation, which keeps its epoch. Further operations turn its zeros into
  * holes, because `operation-shapes.ts` allows no truncation beside writes.
  */
-export async function restoreBlock(client: RadosClient, { generation, index }: ObjectName, bytes: Uint8Array) {
+export async function restoreBlock(
+  client: RadosClient,
+  kind: number,
+  { generation, index }: ObjectName,
+  bytes: Uint8Array,
+) {
   const run = async (steps: number, offset: number, length: number) => {
     const result = await client.run((operation) => {
-      operation.kind = BLOCK;
+      operation.kind = kind;
       operation.first = generation;
       operation.second = index;
       operation.steps = steps;
@@ -236,12 +234,12 @@ export async function restoreBlock(client: RadosClient, { generation, index }: O
 /** Creates an immutable block object. It carries no epoch, because no owner modifies it. */
 export async function writeBlock(
   client: RadosClient,
-  generation: Generation,
-  index: number,
+  kind: number,
+  { generation, index }: ObjectName,
   bytes: Uint8Array,
 ): Promise<void> {
   const result = await client.run((operation) => {
-    operation.kind = BLOCK;
+    operation.kind = kind;
     operation.first = generation;
     operation.second = index;
     operation.steps = CREATE_EXCLUSIVE | HINT | WRITE;

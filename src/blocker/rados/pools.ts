@@ -44,8 +44,11 @@ export async function requireOverwrites(client: RadosClient, names: readonly str
     return;
   }
   const pool = details.find((each) => names.includes(each.pool_name) && lacksOverwrites(each))?.pool_name;
-  if (pool === undefined) return;
-  throw new ArchipelagoError(
+  if (pool !== undefined) throw overwritesMissing(pool);
+}
+
+export function overwritesMissing(pool: string): ArchipelagoError {
+  return new ArchipelagoError(
     'conflict',
     `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites, so small writes would fail`,
     {

@@ -1,10 +1,21 @@
 /**
- * The RADOS driver. Block objects are in one pool, and map pages and logs in another. Both use a namespace, so that
- * clusters can share pools. Every mutable object carries its owner's epoch as an attribute, and every mutation checks
- * atomically that the stored epoch does not exceed its own.
+ * The RADOS driver. Block objects are in the pool of their class, and map pages and logs in another. All use a
+ * namespace, so that clusters can share pools. Every mutable object carries its owner's epoch as an attribute, and
+ * every mutation checks atomically that the stored epoch does not exceed its own.
  */
-import { BoundedMap, type Clock, type Epoch, type Generation, type Log, type VolumeId } from '../../base/index.ts';
+import {
+  BoundedMap,
+  type Clock,
+  DEFAULT_CLASS,
+  type Epoch,
+  type Generation,
+  type Log,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { BackupParts } from '../backup-parts.ts';
+import { PlacedObjects } from '../classes/placed-object.ts';
+import type { Placement } from '../classes/placement.ts';
+import { restoreCopies } from '../classes/restore.ts';
 import type { DiskCache } from '../disk-cache/cache.ts';
 import type { UserKey } from '../encryption/unlock.ts';
 import { withEncryption } from '../encryption/with-encryption.ts';
@@ -13,6 +24,7 @@ import { ObjectCache } from '../object-cache.ts';
 import type { SpaceMeter } from '../space-meter.ts';
 import type {
   BlockObject,
+  ClassOf,
   CollectedKind,
   ListingCursor,
   LogSpace,
@@ -23,20 +35,21 @@ import type {
   Takeover,
   VolumeLog,
 } from '../store.ts';
-import { UploadGate } from '../upload-gate.ts';
+import type { UploadGate } from '../upload-gate.ts';
 import { AccessCheck } from './access.ts';
 import { backupPartsIn } from './backup-parts.ts';
 import { BLOCK, PAGE } from './binding.ts';
+import type { ClassPool } from './class-pool.ts';
+import { RadosClasses } from './classes.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
-import { MISSING, radosError } from './errors.ts';
-import { listLogs, listNames, removeNames } from './listing.ts';
+import { listBlocks, listLogs, listPages, removeNames } from './listing.ts';
 import { countOsds } from './monitors.ts';
-import { immutableObject, restoreBlock, writeBlock } from './objects.ts';
+import { RadosObject, writeBlock } from './objects.ts';
 import { findDownOsds } from './osds.ts';
-import { logSpace, type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
+import { logSpace } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
 import { readSlots } from './slots.ts';
-import { radosSpaceMeter } from './space-meter.ts';
+import { type KindOf, radosSpaceMeter } from './space-meter.ts';
 import { readStatusRecord, removeStatusRecord, writeStatusRecord } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
 import { readHeader, readLog, readObject, removeLog, sealAndReadLog, sealLog } from './volume-log.ts';
@@ -68,7 +81,9 @@ export async function openRadosStore(options: RadosStoreOptions): Promise<NodeSt
       (error: unknown) => log.warn({ error: String(error) }, "cannot count Ceph's OSDs: assuming a large cluster"),
     );
     const keys = await superblocks.open(options.mustExist, options.key);
-    return withEncryption(new RadosStore(client, superblocks, keys?.master.id, options), keys);
+    const store = new RadosStore(client, superblocks, keys?.master.id, options);
+    await store.classes.followSuperblock();
+    return withEncryption(store, keys);
   } catch (error) {
     await client.close();
     throw error;
@@ -83,8 +98,10 @@ class RadosStore implements NodeStore {
   readonly uploads: UploadGate;
   readonly meter: SpaceMeter;
   readonly diskCache: DiskCache | undefined;
-  readonly measureLogSpace: () => Promise<LogSpace>;
-  private readonly space: () => Promise<PoolSpace>;
+  readonly classes: RadosClasses;
+  private readonly placement: Placement<ClassPool>;
+  private readonly kinds: Record<CollectedKind, KindOf>;
+  private readonly mapsPool: string;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
   private readonly keyId: string | undefined;
@@ -92,6 +109,8 @@ class RadosStore implements NodeStore {
   private readonly location: string;
   private readonly cache: ObjectCache | null;
   private readonly volumes = new Set<RadosVolumeStore>();
+  /** The latest open store of each volume. */
+  private readonly owners = new Map<VolumeId, RadosVolumeStore>();
   /**
    * The last epoch under which this store owned each volume and closed it, leaving no operation in flight. Another
    * process removes volumes, so their entries stay until they are evicted. A lost entry only causes fencing.
@@ -103,13 +122,15 @@ class RadosStore implements NodeStore {
     this.client = client;
     this.superblocks = superblocks;
     this.keyId = keyId;
-    this.access = new AccessCheck(client, options, clock);
+    this.access = new AccessCheck(client, options, superblocks, clock);
+    this.classes = new RadosClasses(client, superblocks, options);
+    this.placement = this.classes.placement;
+    this.kinds = { object: (name) => this.kindOfBlock(name), page: async () => PAGE };
+    this.mapsPool = mapsPool;
     this.backups = backupPartsIn(client);
-    this.meter = radosSpaceMeter(client, (volume) => this.readLog(volume));
+    this.meter = radosSpaceMeter(client, this.kinds, (volume) => this.readLog(volume));
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
-    this.space = () => poolSpace(client, mapsPool, blocksPool);
-    this.measureLogSpace = () => logSpace(client, mapsPool, blocksPool);
-    this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
+    this.uploads = this.classes.gateOf(DEFAULT_CLASS);
     this.diskCache = diskCache;
     this.cache = cacheBytes > 0 ? new ObjectCache(cacheBytes, this.openBelowMemory.bind(this)) : null;
   }
@@ -126,8 +147,9 @@ class RadosStore implements NodeStore {
     return removeStatusRecord(this.client, node);
   }
 
-  checkAccess(): Promise<void> {
-    return this.access.run();
+  async checkAccess(): Promise<void> {
+    await this.access.run();
+    await this.classes.followSuperblock();
   }
 
   incarnation(): Promise<number> {
@@ -138,13 +160,19 @@ class RadosStore implements NodeStore {
     return this.superblocks.beginIncarnation(incarnation, this.keyId);
   }
 
-  async takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover> {
+  async takeOver(
+    volume: VolumeId,
+    epoch: Epoch,
+    clean: boolean,
+    classOf: ClassOf = () => DEFAULT_CLASS,
+  ): Promise<Takeover> {
     const log = await sealAndReadLog(this.client, volume, epoch);
     const quiet = clean || log.epoch === null || this.lastClosed.get(volume) === log.epoch;
     this.lastClosed.delete(volume);
-    const cache = this.diskCache?.forOwner() ?? null;
-    const store = new RadosVolumeStore(this.client, volume, epoch, log, cache, (ended) => this.closed(ended));
+    const objects = { placement: this.placement, classOf, cache: this.diskCache?.forOwner() ?? null };
+    const store = new RadosVolumeStore(this.client, volume, epoch, log, objects, (ended) => this.closed(ended));
     this.volumes.add(store);
+    this.owners.set(volume, store);
     return { store, header: log.header, segments: log.segments, from: log.epoch, quiet };
   }
 
@@ -154,6 +182,7 @@ class RadosStore implements NodeStore {
 
   private closed(store: RadosVolumeStore): void {
     this.volumes.delete(store);
+    if (this.owners.get(store.volume) === store) this.owners.delete(store.volume);
     this.lastClosed.set(store.volume, store.epoch);
   }
 
@@ -162,7 +191,9 @@ class RadosStore implements NodeStore {
   }
 
   private openBelowMemory(generation: Generation, index: number, reader?: VolumeId): BlockObject {
-    const stored = immutableObject(this.client, generation, index, reader);
+    const classOf = (reader === undefined ? undefined : this.owners.get(reader)?.classOf) ?? null;
+    const handleIn = ({ kind }: ClassPool, name: ObjectName) => new RadosObject(this.client, null, kind, name, reader);
+    const stored = new PlacedObjects(this.placement, classOf, handleIn).object(generation, index);
     return this.diskCache?.immutableObject(stored, reader !== undefined) ?? stored;
   }
 
@@ -177,13 +208,20 @@ class RadosStore implements NodeStore {
   }
 
   async restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
-    await restoreBlock(this.client, name, bytes);
+    await restoreCopies(this.placement, name, bytes);
     this.evict(name);
   }
 
-  writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
-    const write = () => writeBlock(this.client, generation, index, bytes);
-    return this.uploads.write(bytes.byteLength, write, () => this.remove('object', [{ generation, index }]));
+  async writeBlock(generation: Generation, index: number, bytes: Uint8Array, className = DEFAULT_CLASS): Promise<void> {
+    const name = { generation, index };
+    const pool = await this.placement.poolOf(className);
+    const write = () => pool.use(() => writeBlock(this.client, pool.kind, name, bytes));
+    const undo = () => removeNames(this.client, async () => pool.kind, [name]);
+    await this.classes.gateOf(className).write(bytes.byteLength, write, undo);
+    await this.placement.confirmOpen(pool).catch(async (error: unknown) => {
+      await undo();
+      throw error;
+    });
   }
 
   async readPage(generation: Generation, sequence: number): Promise<Uint8Array> {
@@ -210,7 +248,9 @@ class RadosStore implements NodeStore {
     wanted: (generation: Generation) => boolean,
     cursor?: ListingCursor,
   ): AsyncIterable<readonly ObjectName[]> {
-    return listNames(this.client, kind, wanted, cursor);
+    return kind === 'page'
+      ? listPages(this.client, wanted, cursor)
+      : listBlocks(this.client, this.placement, wanted, cursor);
   }
 
   listLogs(): AsyncIterable<readonly VolumeId[]> {
@@ -219,7 +259,12 @@ class RadosStore implements NodeStore {
 
   remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
     if (kind === 'object') for (const name of names) this.evict(name);
-    return removeNames(this.client, kind, names);
+    return removeNames(this.client, this.kinds[kind], names);
+  }
+
+  /** Of several copies, it selects one. A later listing finds the others. */
+  private async kindOfBlock(name: ObjectName): Promise<number | null> {
+    return this.placement.hasClasses ? ((await this.placement.findIfAny(name))?.pool.kind ?? null) : BLOCK;
   }
 
   closeIdle(): void {
@@ -231,17 +276,17 @@ class RadosStore implements NodeStore {
     return removeLog(this.client, volume);
   }
 
-  async objectExists({ generation, index }: ObjectName): Promise<boolean> {
-    const { result } = await this.client.call('read', (cluster, slot, binding) =>
-      binding.stat(cluster, slot, BLOCK, generation, index),
-    );
-    if (result < 0 && result !== MISSING) throw radosError(result, `looking up object ${generation}/${index}`);
-    return result >= 0;
+  objectExists(name: ObjectName): Promise<boolean> {
+    return this.placement.exists(name);
   }
 
-  async status(): Promise<StoreStatus> {
+  async measureLogSpace(className = DEFAULT_CLASS): Promise<LogSpace> {
+    return logSpace(this.client, this.mapsPool, (await this.placement.poolOf(className)).name);
+  }
+
+  async status(className = DEFAULT_CLASS): Promise<StoreStatus> {
     const [{ usedBytes, availableBytes, quotas }, downOsds] = await Promise.all([
-      this.space(),
+      this.classes.spaceOf(className),
       // The start of a data process, merges and the finding of a full store need only the space.
       findDownOsds(this.client).catch(() => []),
     ]);
@@ -258,7 +303,7 @@ class RadosStore implements NodeStore {
 
   async close(): Promise<void> {
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
-    await Promise.all([this.uploads.idle(), this.diskCache?.close()]);
+    await Promise.all([this.classes.stop(), this.diskCache?.close()]);
     await this.client.close();
   }
 }

@@ -1,13 +1,14 @@
 /** Each pool has an object `superblock`, so that a recreated pool is not mistaken for the one that held the data. */
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, DEFAULT_CLASS } from '../../base/index.ts';
 import type { StoreKeys } from '../encryption/store-keys.ts';
 import { createStore, type UserKey, unlockStore } from '../encryption/unlock.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
 import { BLOCKS_POOL, CREATE_EXCLUSIVE, EVEN_WHEN_FULL, MAPS_POOL, SUPERBLOCK, WRITE_FULL } from './binding.ts';
+import type { PoolIdentity } from './class-pool.ts';
 import type { RadosClient } from './client.ts';
 import { EXISTS, radosError } from './errors.ts';
 import { slotFilesIn } from './key-slots.ts';
-import { readObject } from './volume-log.ts';
+import { readObject, removeObject } from './volume-log.ts';
 
 const FORMAT = 'archipelago-rados-store';
 
@@ -19,6 +20,8 @@ export interface RadosPlace {
 }
 
 export class Superblocks {
+  /** True if the superblock of the maps pool, as it was last read, announces a list of classes. */
+  hasClasses = false;
   private readonly client: RadosClient;
   private readonly place: RadosPlace;
 
@@ -27,11 +30,61 @@ export class Superblocks {
     this.place = place;
   }
 
-  /** Validates both superblocks, and returns that of the maps pool. */
+  /**
+   * Validates the superblocks, and returns that of the maps pool. With classes, the blocks pool is only one of them,
+   * and is validated when it is used.
+   */
   async check(): Promise<Superblock> {
-    const [maps, blocks] = [await this.read(MAPS_POOL), await this.read(BLOCKS_POOL)];
-    if (maps.keyId === blocks.keyId) return maps;
-    const pools = `${this.nameOf(MAPS_POOL)} and in ${this.nameOf(BLOCKS_POOL)}`;
+    const maps = await this.readMaps();
+    if (!this.hasClasses) this.requireSameKey(maps, await this.read(BLOCKS_POOL), BLOCKS_POOL);
+    return maps;
+  }
+
+  /** Rejects unless the open pool is that of its class. */
+  async checkClass(pool: PoolIdentity): Promise<void> {
+    const found = await this.read(pool.number);
+    this.refuseOtherClass(found, pool);
+    this.requireSameKey(await this.readMaps(), found, pool.number);
+  }
+
+  /** Rejects if the open pool belongs to another cluster or class. */
+  async checkUnclaimed(pool: PoolIdentity): Promise<void> {
+    const found = await this.find(pool.number, this.place.clusterId);
+    if (found !== null) this.refuseOtherClass(found, pool);
+  }
+
+  async announceClasses(): Promise<void> {
+    const maps = await this.readMaps();
+    if (!this.hasClasses) await this.write(MAPS_POOL, { ...maps, class: DEFAULT_CLASS }, WRITE_FULL | EVEN_WHEN_FULL);
+    this.hasClasses = true;
+  }
+
+  /** Of two classes that claim a pool at once, the first wins. */
+  async createClass(pool: PoolIdentity): Promise<void> {
+    await this.write(pool.number, { ...(await this.readMaps()), class: pool.className }, CREATE_EXCLUSIVE | WRITE_FULL);
+    await this.checkClass(pool);
+  }
+
+  async removeClass({ number }: PoolIdentity): Promise<void> {
+    await removeObject(this.client, SUPERBLOCK, number, 0);
+  }
+
+  private refuseOtherClass({ class: owner = DEFAULT_CLASS }: Superblock, { className, number }: PoolIdentity): void {
+    if (owner === className) return;
+    throw new ArchipelagoError('conflict', `${this.nameOf(number)}, belongs to the class '${owner}'`, {
+      hint: `each class needs a pool of its own; if '${owner}' is not listed, create it with this pool and remove it`,
+    });
+  }
+
+  private async readMaps(): Promise<Superblock> {
+    const maps = await this.read(MAPS_POOL);
+    this.hasClasses = maps.class !== undefined;
+    return maps;
+  }
+
+  private requireSameKey(maps: Superblock, other: Superblock, pool: number): void {
+    if (maps.keyId === other.keyId) return;
+    const pools = `${this.nameOf(MAPS_POOL)} and in ${this.nameOf(pool)}`;
     throw new ArchipelagoError('corrupt', `the superblocks in ${pools} name different store keys`, {
       hint: 'restore the damaged one from another copy of the store',
     });
@@ -49,7 +102,8 @@ export class Superblocks {
     const keys = await (found === null
       ? createStore(slots, key, (keyId) => this.create(MAPS_POOL, keyId))
       : unlockStore(slots, key, found));
-    for (const pool of [MAPS_POOL, BLOCKS_POOL]) await this.create(pool, keys?.master.id);
+    if (found?.class === undefined)
+      for (const pool of [MAPS_POOL, BLOCKS_POOL]) await this.create(pool, keys?.master.id);
     await this.check();
     return keys;
   }
@@ -60,8 +114,9 @@ export class Superblocks {
 
   async beginIncarnation(incarnation: number, keyId: string | undefined): Promise<void> {
     const { clusterId } = this.place;
-    for (const pool of [MAPS_POOL, BLOCKS_POOL])
-      await this.write(pool, { clusterId, incarnation, keyId }, WRITE_FULL | EVEN_WHEN_FULL);
+    const superblock = { clusterId, incarnation, keyId, class: this.hasClasses ? DEFAULT_CLASS : undefined };
+    for (const pool of this.hasClasses ? [MAPS_POOL] : [MAPS_POOL, BLOCKS_POOL])
+      await this.write(pool, superblock, WRITE_FULL | EVEN_WHEN_FULL);
   }
 
   /** Returns the id of the cluster that uses either pool, or null if neither has a superblock. */
@@ -90,7 +145,7 @@ export class Superblocks {
   private async find(pool: number, clusterId: string | null): Promise<Superblock | null> {
     const where = this.nameOf(pool);
     const bytes = await readObject(this.client, SUPERBLOCK, pool, 0).catch((error: ArchipelagoError) => {
-      throw ArchipelagoError.fromBody({ ...error.toBody(), message: `in ${where}, ${error.message}` });
+      throw ArchipelagoError.fromBody({ ...error.toResponse(), message: `in ${where}, ${error.message}` });
     });
     return bytes && decodeSuperblock(bytes, FORMAT, `the object 'superblock' in ${where}`, clusterId);
   }
@@ -106,7 +161,6 @@ export class Superblocks {
   }
 
   private nameOf(pool: number): string {
-    const { mapsPool, blocksPool, namespace } = this.place;
-    return `pool '${pool === MAPS_POOL ? mapsPool : blocksPool}', namespace '${namespace}'`;
+    return `pool '${this.client.nameOf(pool)}', namespace '${this.place.namespace}'`;
   }
 }

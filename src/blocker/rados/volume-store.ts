@@ -6,11 +6,20 @@
  * admitted, or they free space. New data does not have it.
  */
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
+import { PlacedObjects } from '../classes/placed-object.ts';
+import type { Placement } from '../classes/placement.ts';
 import type { OwnerCache } from '../disk-cache/cache.ts';
 import { refuse, storeClosed, volumeText } from '../errors.ts';
-import type { ObjectName, SlotStore, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
+import type {
+  ClassOf,
+  ObjectName,
+  SlotStore,
+  StoreWaiter,
+  UnsyncedWatch,
+  VolumeStore,
+  WritableBlockObject,
+} from '../store.ts';
 import {
-  BLOCK,
   CREATE_EXCLUSIVE,
   CUT,
   EVEN_WHEN_FULL,
@@ -24,6 +33,7 @@ import {
   WRITE,
   WRITE_FULL,
 } from './binding.ts';
+import type { ClassPool } from './class-pool.ts';
 import type { OperationTarget, RadosClient, RadosOperation } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import { RadosObject } from './objects.ts';
@@ -32,6 +42,14 @@ import { encodeList, isUnsealed, removeObject, SLOTS_MARK, type StoredLog } from
 
 /** No volume is large enough to have a block or a page with this number. */
 const UNUSED_NUMBER = 2 ** 42 - 1;
+const FUTURE_GENERATION = Number.MAX_SAFE_INTEGER as Generation;
+
+/** How an owner reaches its block objects. */
+export interface OwnerObjects {
+  readonly placement: Placement<ClassPool>;
+  readonly classOf: ClassOf;
+  readonly cache: OwnerCache | null;
+}
 
 export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost {
   readonly isExact = true;
@@ -39,9 +57,11 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
   readonly volume: VolumeId;
   readonly epoch: Epoch;
   readonly slots: SlotStore;
+  readonly classOf: ClassOf;
   /** Set once this owner must stop. Every later call fails with it. */
   failure: ArchipelagoError | null = null;
   private readonly client: RadosClient;
+  private readonly objects: PlacedObjects<ClassPool>;
   private readonly cache: OwnerCache | null;
   /** The segment list, ascending. */
   private listed: readonly number[];
@@ -61,10 +81,12 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
     volume: VolumeId,
     epoch: Epoch,
     log: StoredLog,
-    cache: OwnerCache | null,
+    { placement, classOf, cache }: OwnerObjects,
     ended: (store: RadosVolumeStore) => void,
   ) {
     this.client = client;
+    this.classOf = classOf;
+    this.objects = new PlacedObjects(placement, classOf, ({ kind }, name) => new RadosObject(client, this, kind, name));
     this.cache = cache;
     this.volume = volume;
     this.epoch = epoch;
@@ -83,7 +105,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
   }
 
   object(generation: Generation, index: number): WritableBlockObject {
-    const stored = new RadosObject(this.client, this, generation, index);
+    const stored = this.objects.object(generation, index);
     return this.cache?.object(stored) ?? stored;
   }
 
@@ -216,7 +238,8 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
   /** Only a write that needs space reveals a full pool. If this process dies, GC removes the leftover probe object. */
   expectFreeSpace(generation: Generation): Promise<void> {
     return this.during(async () => {
-      for (const kind of [BLOCK, PAGE]) {
+      const pool = await this.objects.placement.poolForNew(this.classOf(FUTURE_GENERATION));
+      for (const kind of [pool.kind, PAGE]) {
         const created = await this.client.run((operation) => {
           operation.volume = this.volume;
           operation.kind = kind;
@@ -225,7 +248,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget, SlotsHost
           operation.steps = WRITE_FULL;
           operation.bytes = new Uint8Array(1);
         });
-        if (created < 0) throw radosError(created, `new data in the ${kind === BLOCK ? 'blocks' : 'maps'} pool`);
+        if (created < 0) throw radosError(created, `new data in ${kind === PAGE ? 'the maps pool' : pool.description}`);
         await removeObject(this.client, kind, generation, UNUSED_NUMBER, this.volume);
       }
     });

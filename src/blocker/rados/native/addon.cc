@@ -13,6 +13,7 @@
 #include <dlfcn.h>
 #include <rados/librados.h>
 
+#include <atomic>
 #include <cerrno>
 #include <condition_variable>
 #include <cstdint>
@@ -85,7 +86,11 @@ enum Kind : uint32_t {
   KIND_NOTE = 5,
   KIND_COPY = 6,
   KIND_WRITES = 7,
+  KIND_CLASSES = 8,
 };
+// The higher bits of the kind of a block object select a further pool.
+constexpr uint32_t POOL_SHIFT = 8;
+constexpr uint32_t KIND_MASK = (1 << POOL_SHIFT) - 1;
 enum Pool : uint32_t { POOL_MAPS = 0, POOL_BLOCKS = 1 };
 enum Attribute : uint32_t { ATTRIBUTE_EPOCH = 0, ATTRIBUTE_SEGMENTS = 1, ATTRIBUTE_SLOTS = 2 };
 
@@ -97,6 +102,7 @@ constexpr size_t NAME_BYTES = 48;
 constexpr int32_t POOL_IS_GONE = -ENXIO;
 constexpr size_t MAX_OBJECT_BYTES = 64 << 20;
 constexpr size_t MEASURING_THREADS = 8;
+constexpr uint32_t MAX_SLOTS = 1 << 22;
 
 struct Completed {
   uint32_t slot;
@@ -171,7 +177,10 @@ struct Operation {
 
 struct Cluster {
   rados_t rados = nullptr;
-  rados_ioctx_t pools[2] = {nullptr, nullptr};
+  // Only the main thread adds an element, and only `asking` sets one.
+  std::deque<std::atomic<rados_ioctx_t>> pools;
+  // Replaced by a pool of the same name. Operations may still use them.
+  std::vector<rados_ioctx_t> replaced_pools;
   napi_threadsafe_function wake = nullptr;
   napi_ref results_ref = nullptr;
   int32_t* results = nullptr;  // pairs of slot and result, shared with JavaScript
@@ -191,8 +200,11 @@ struct Cluster {
   std::deque<std::pair<uint32_t, std::string>> texts;
   // Only `listing` touches it, and `close` after that has nothing to do any more.
   std::unordered_map<uint32_t, rados_list_ctx_t> listings;
-  // As many as `results` has pairs; it never grows.
-  std::vector<Operation> operations;
+  // By slot. Only the main thread adds elements, which moves no other.
+  std::deque<Operation> operations;
+
+  // Null for a pool that is not open.
+  rados_ioctx_t pool(uint64_t number) const { return number < pools.size() ? pools[number].load() : nullptr; }
 
   void complete(uint32_t slot, int32_t result) {
     std::lock_guard<std::mutex> lock(mutex);
@@ -211,6 +223,14 @@ void throw_error(napi_env env, const char* message) { napi_throw_error(env, null
       throw_error(env, message);         \
       return nullptr;                    \
     }                                    \
+  } while (0)
+
+#define REQUIRE_POOL(cluster, slot, pool)    \
+  do {                                       \
+    if (pool == nullptr) {                   \
+      cluster->complete(slot, POOL_IS_GONE); \
+      return nullptr;                        \
+    }                                        \
   } while (0)
 
 constexpr size_t MAX_ARGUMENTS = 12;
@@ -238,7 +258,7 @@ struct Arguments {
   }
 
   // The second argument. It is the index of an operation.
-  inline uint32_t slot(const Cluster* cluster);
+  inline uint32_t slot(Cluster* cluster);
 
   uint32_t u32(size_t at) {
     uint32_t value = 0;
@@ -297,21 +317,23 @@ struct Arguments {
   }
 };
 
-uint32_t Arguments::slot(const Cluster* cluster) {
+uint32_t Arguments::slot(Cluster* cluster) {
   const uint32_t value = u32(1);
-  valid = valid && cluster != nullptr && value < cluster->operations.size();
+  valid = valid && cluster != nullptr && value < MAX_SLOTS;
+  if (valid && value >= cluster->operations.size()) cluster->operations.resize(value + 1);
   return value;
 }
 
-Pool pool_of(uint32_t kind, uint64_t first) {
-  if (kind == KIND_SUPERBLOCK) return first == POOL_BLOCKS ? POOL_BLOCKS : POOL_MAPS;
+uint64_t pool_of(uint32_t kind, uint64_t first) {
+  if (kind == KIND_SUPERBLOCK) return first;
+  if (kind > KIND_MASK) return kind >> POOL_SHIFT;
   return kind == KIND_BLOCK ? POOL_BLOCKS : POOL_MAPS;
 }
 
 bool make_name(char* name, uint32_t kind, uint64_t first, uint64_t second) {
   const auto a = static_cast<unsigned long long>(first);
   const auto b = static_cast<unsigned long long>(second);
-  switch (kind) {
+  switch (kind & KIND_MASK) {
     case KIND_BLOCK:
       return snprintf(name, NAME_BYTES, "block.%016llx.%08llx", a, b) > 0;
     case KIND_PAGE:
@@ -328,6 +350,8 @@ bool make_name(char* name, uint32_t kind, uint64_t first, uint64_t second) {
       return snprintf(name, NAME_BYTES, "copy.%016llx.%08llx", a, b) > 0;
     case KIND_WRITES:
       return snprintf(name, NAME_BYTES, "writes.%016llx.%08llx", a, b) > 0;
+    case KIND_CLASSES:
+      return snprintf(name, NAME_BYTES, "classes") > 0;
     default:
       return false;
   }
@@ -443,8 +467,8 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   const uint64_t expected_bytes = arguments.u64(10);
   char name[NAME_BYTES];
   REQUIRE(env, arguments.valid && make_name(name, kind, first, second), "mutate: wrong arguments");
-  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
-  REQUIRE(env, pool != nullptr, "mutate: not connected");
+  rados_ioctx_t pool = cluster->pool(pool_of(kind, first));
+  REQUIRE_POOL(cluster, slot, pool);
 
   rados_write_op_t op = rados_create_write_op();
   char stamp[8];
@@ -454,7 +478,7 @@ napi_value mutate(napi_env env, napi_callback_info info) {
   if (steps & STEP_GUARD) {
     size_t written = data_length;
     for (const Extent& extent : extents) written += extent.length;
-    add_guard(op, epoch, kind == KIND_BLOCK && written >= ALIGNED_WRITE_BYTES);
+    add_guard(op, epoch, (kind & KIND_MASK) == KIND_BLOCK && written >= ALIGNED_WRITE_BYTES);
   }
   if (steps & STEP_SUCCEED) {
     char expected[8];
@@ -500,8 +524,8 @@ napi_value read(napi_env env, napi_callback_info info) {
   char name[NAME_BYTES];
   // A length of 0 would make librados read the whole object, over whatever lies behind `into`.
   REQUIRE(env, arguments.valid && into != nullptr && length > 0 && make_name(name, kind, first, second), "read: wrong arguments");
-  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
-  REQUIRE(env, pool != nullptr, "read: not connected");
+  rados_ioctx_t pool = cluster->pool(pool_of(kind, first));
+  REQUIRE_POOL(cluster, slot, pool);
   Operation* operation = take_operation(cluster, slot, pool);
   submitted(operation, rados_aio_read(pool, name, operation->completion, into, length, offset));
   return nullptr;
@@ -519,8 +543,8 @@ napi_value read_extents(napi_env env, napi_callback_info info) {
   char name[NAME_BYTES];
   REQUIRE(env, arguments.valid && !extents.empty() && make_name(name, kind, first, second),
           "readExtents: wrong arguments");
-  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
-  REQUIRE(env, pool != nullptr, "readExtents: not connected");
+  rados_ioctx_t pool = cluster->pool(pool_of(kind, first));
+  REQUIRE_POOL(cluster, slot, pool);
   Operation* operation = take_operation(cluster, slot, pool);
   operation->reads = std::make_unique<std::vector<ExtentRead>>(extents.size());
   rados_read_op_t op = rados_create_read_op();
@@ -547,8 +571,8 @@ napi_value read_attribute(napi_env env, napi_callback_info info) {
   char* into = arguments.bytes(4, &length);
   char name[NAME_BYTES];
   REQUIRE(env, arguments.valid && into != nullptr && make_name(name, KIND_HEADER, volume, 0), "readAttribute: wrong arguments");
-  rados_ioctx_t pool = cluster->pools[POOL_MAPS];
-  REQUIRE(env, pool != nullptr, "readAttribute: not connected");
+  rados_ioctx_t pool = cluster->pool(POOL_MAPS);
+  REQUIRE_POOL(cluster, slot, pool);
   const char* attribute_name = attribute == ATTRIBUTE_EPOCH ? EPOCH_ATTRIBUTE : attribute == ATTRIBUTE_SLOTS ? SLOTS_ATTRIBUTE : SEGMENTS_ATTRIBUTE;
   Operation* operation = take_operation(cluster, slot, pool);
   submitted(operation, rados_aio_getxattr(pool, name, operation->completion, attribute_name, into, length));
@@ -565,8 +589,8 @@ napi_value stat(napi_env env, napi_callback_info info) {
   const uint64_t second = arguments.u64(4);
   char name[NAME_BYTES];
   REQUIRE(env, arguments.valid && make_name(name, kind, first, second), "stat: wrong arguments");
-  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
-  REQUIRE(env, pool != nullptr, "stat: not connected");
+  rados_ioctx_t pool = cluster->pool(pool_of(kind, first));
+  REQUIRE_POOL(cluster, slot, pool);
   Operation* operation = take_operation(cluster, slot, pool);
   operation->stat = true;
   submitted(operation, rados_aio_stat(pool, name, operation->completion, &operation->stat_size, &operation->stat_time));
@@ -599,8 +623,8 @@ napi_value sum_extents(napi_env env, napi_callback_info info) {
   const uint64_t second = arguments.u64(4);
   char name[NAME_BYTES];
   REQUIRE(env, arguments.valid && make_name(name, kind, first, second), "sumExtents: wrong arguments");
-  rados_ioctx_t pool = cluster->pools[pool_of(kind, first)];
-  REQUIRE(env, pool != nullptr, "sumExtents: not connected");
+  rados_ioctx_t pool = cluster->pool(pool_of(kind, first));
+  REQUIRE_POOL(cluster, slot, pool);
   while (cluster->measuring.size() < MEASURING_THREADS) cluster->measuring.emplace_back().start();
   cluster->measuring[slot % MEASURING_THREADS].later([cluster, slot, pool, object = std::string(name)] {
     const int32_t result = sum_extents_now(pool, object);
@@ -662,7 +686,6 @@ napi_value open(napi_env env, napi_callback_info info) {
   napi_create_reference(env, arguments.values[0], 1, &cluster->results_ref);
   cluster->results = static_cast<int32_t*>(results);
   cluster->results_capacity = length / 2;
-  cluster->operations.resize(cluster->results_capacity);
   napi_create_string_utf8(env, "librados", NAPI_AUTO_LENGTH, &name);
   REQUIRE(env,
           napi_create_threadsafe_function(env, arguments.values[1], nullptr, name, 0, 1, nullptr, nullptr, cluster.get(), deliver, &cluster->wake) ==
@@ -685,6 +708,8 @@ void release_pools(Cluster* cluster) {
     if (pool != nullptr) rados_ioctx_destroy(pool);
     pool = nullptr;
   }
+  for (rados_ioctx_t pool : cluster->replaced_pools) rados_ioctx_destroy(pool);
+  cluster->replaced_pools.clear();
 }
 
 // What stands above ceph.conf.
@@ -730,8 +755,7 @@ int configure(rados_t rados, const char* conf) {
   return result;
 }
 
-int connect_now(Cluster* cluster, const std::string& user, const std::string& conf, const std::string names[2], const std::string& space,
-                std::string* step) {
+int connect_now(Cluster* cluster, const std::string& user, const std::string& conf, std::string* step) {
   *step = "configuration";
   int result = rados_create(&cluster->rados, user.c_str());
   if (result < 0) return result;
@@ -740,43 +764,61 @@ int connect_now(Cluster* cluster, const std::string& user, const std::string& co
     *step = "connection";
     result = rados_connect(cluster->rados);
   }
-  for (int at = 0; at < 2 && result == 0; at++) {
-    *step = "pool '" + names[at] + "'";
-    rados_ioctx_t pool = nullptr;
-    result = rados_ioctx_create(cluster->rados, names[at].c_str(), &pool);
-    if (result < 0) break;
-    rados_ioctx_set_namespace(pool, space.c_str());
-    cluster->pools[at] = pool;
-  }
   if (result < 0) {
-    release_pools(cluster);
     rados_shutdown(cluster->rados);
     cluster->rados = nullptr;
   }
   return result;
 }
 
-// connect(cluster, slot, user, conf, mapsPool, blocksPool, namespace); `takeText` of the slot names the step that failed
+// connect(cluster, slot, user, conf); `takeText` of the slot names the step that failed
 napi_value connect(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   Cluster* cluster = arguments.cluster();
   const uint32_t slot = arguments.slot(cluster);
   const std::string user = arguments.text(2);
   const std::string conf = arguments.text(3);
-  const std::string names[2] = {arguments.text(4), arguments.text(5)};
-  const std::string space = arguments.text(6);
   REQUIRE(env, arguments.valid, "connect: wrong arguments");
-  const std::string maps = names[0], blocks = names[1];
   cluster->asking.later([=] {
     std::string step;
-    const std::string pools[2] = {maps, blocks};
-    const int result = connect_now(cluster, user, conf, pools, space, &step);
+    const int result = connect_now(cluster, user, conf, &step);
     {
       std::lock_guard<std::mutex> lock(cluster->mutex);
       cluster->texts.emplace_back(slot, step);
     }
     cluster->complete(slot, result);
   });
+  return nullptr;
+}
+
+int32_t open_pool_now(Cluster* cluster, std::atomic<rados_ioctx_t>* place, const std::string& name, const std::string& space) {
+  rados_ioctx_t pool = nullptr;
+  const int result = rados_ioctx_create(cluster->rados, name.c_str(), &pool);
+  if (result < 0) return result;
+  rados_ioctx_set_namespace(pool, space.c_str());
+  const int64_t id = rados_ioctx_get_id(pool);
+  rados_ioctx_t before = place->load();
+  if (before != nullptr && rados_ioctx_get_id(before) == id) {
+    rados_ioctx_destroy(pool);
+  } else {
+    if (before != nullptr) cluster->replaced_pools.push_back(before);
+    place->store(pool);
+  }
+  return static_cast<int32_t>(id);
+}
+
+// openPool(cluster, slot, pool, name, namespace): completes with Ceph's id of the pool
+napi_value open_pool(napi_env env, napi_callback_info info) {
+  Arguments arguments(env, info);
+  Cluster* cluster = arguments.cluster();
+  const uint32_t slot = arguments.slot(cluster);
+  const uint32_t pool_number = arguments.u32(2);
+  const std::string name = arguments.text(3);
+  const std::string space = arguments.text(4);
+  REQUIRE(env, arguments.valid && cluster->rados != nullptr && pool_number < MAX_SLOTS, "openPool: wrong arguments");
+  while (cluster->pools.size() <= pool_number) cluster->pools.emplace_back(nullptr);
+  auto* place = &cluster->pools[pool_number];
+  cluster->asking.later([=] { cluster->complete(slot, open_pool_now(cluster, place, name, space)); });
   return nullptr;
 }
 
@@ -787,11 +829,13 @@ napi_value list(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   Cluster* cluster = arguments.cluster();
   const uint32_t slot = arguments.slot(cluster);
-  const uint32_t pool = arguments.u32(2);
+  const uint32_t pool_number = arguments.u32(2);
   const uint32_t number = arguments.u32(3);
   const uint32_t limit = arguments.u32(4);
   const uint32_t start = arguments.u32(5);
-  REQUIRE(env, arguments.valid && pool < 2 && cluster->pools[pool] != nullptr, "list: wrong arguments");
+  REQUIRE(env, arguments.valid, "list: wrong arguments");
+  rados_ioctx_t pool = cluster->pool(pool_number);
+  REQUIRE_POOL(cluster, slot, pool);
   cluster->listing.later([=] {
     std::string names;
     uint32_t count = 0;
@@ -799,7 +843,7 @@ napi_value list(napi_env env, napi_callback_info info) {
     auto found = cluster->listings.find(number);
     if (found == cluster->listings.end() && limit > 0) {
       rados_list_ctx_t opened = nullptr;
-      result = rados_nobjects_list_open(cluster->pools[pool], &opened);
+      result = rados_nobjects_list_open(pool, &opened);
       if (result == 0) found = cluster->listings.emplace(number, opened).first;
       if (result == 0 && start != 0) rados_nobjects_list_seek(opened, start);
     }
@@ -853,16 +897,18 @@ napi_value read_keys(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   Cluster* cluster = arguments.cluster();
   const uint32_t slot = arguments.slot(cluster);
-  const uint32_t pool = arguments.u32(2);
-  REQUIRE(env, arguments.valid && pool < 2 && cluster->pools[pool] != nullptr, "readKeys: wrong arguments");
+  const uint32_t pool_number = arguments.u32(2);
+  REQUIRE(env, arguments.valid, "readKeys: wrong arguments");
+  rados_ioctx_t pool = cluster->pool(pool_number);
+  REQUIRE_POOL(cluster, slot, pool);
   cluster->listing.later([=] {
     std::string lines;
-    const int result = read_keys_now(cluster->pools[pool], &lines);
+    const int result = read_keys_now(pool, &lines);
     {
       std::lock_guard<std::mutex> lock(cluster->mutex);
       cluster->texts.emplace_back(slot, std::move(lines));
     }
-    cluster->complete(slot, result == -ENOENT ? missing_in(cluster, cluster->pools[pool]) : result);
+    cluster->complete(slot, result == -ENOENT ? missing_in(cluster, pool) : result);
   });
   return nullptr;
 }
@@ -872,15 +918,17 @@ napi_value change_key(napi_env env, napi_callback_info info) {
   Arguments arguments(env, info);
   Cluster* cluster = arguments.cluster();
   const uint32_t slot = arguments.slot(cluster);
-  const uint32_t pool = arguments.u32(2);
+  const uint32_t pool_number = arguments.u32(2);
   const std::string name = arguments.text(3);
   size_t length = 0;
   const char* value = arguments.bytes(4, &length);
-  REQUIRE(env, arguments.valid && pool < 2 && cluster->pools[pool] != nullptr, "changeKey: wrong arguments");
+  REQUIRE(env, arguments.valid, "changeKey: wrong arguments");
+  rados_ioctx_t pool = cluster->pool(pool_number);
+  REQUIRE_POOL(cluster, slot, pool);
   rados_write_op_t op = rados_create_write_op();
   if (value == nullptr) rados_write_op_rmxattr(op, name.c_str());
   else rados_write_op_setxattr(op, name.c_str(), value, length);
-  Operation* operation = take_operation(cluster, slot, cluster->pools[pool]);
+  Operation* operation = take_operation(cluster, slot, pool);
   const int flags = LIBRADOS_OPERATION_FULL_TRY | LIBRADOS_OPERATION_FULL_FORCE;
   const int result = rados_aio_write_op_operate(op, operation->pool, operation->completion, KEYS_OBJECT, nullptr, flags);
   rados_release_write_op(op);
@@ -962,7 +1010,7 @@ napi_value dispose(napi_env env, napi_callback_info info) {
   napi_remove_env_cleanup_hook(env, environment_ends, cluster);
   napi_release_threadsafe_function(cluster->wake, napi_tsfn_abort);
   napi_delete_reference(env, cluster->results_ref);
-  std::vector<Operation>().swap(cluster->operations);
+  std::deque<Operation>().swap(cluster->operations);
   // The thread-safe function may look at the cluster once more while it goes away, so the few bytes of the cluster itself stay.
   return nullptr;
 }
@@ -980,6 +1028,7 @@ napi_value initialize(napi_env env, napi_value exports) {
   const napi_property_descriptor functions[] = {
       {"open", nullptr, open, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"connect", nullptr, connect, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
+      {"openPool", nullptr, open_pool, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"mutate", nullptr, mutate, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"read", nullptr, read, nullptr, nullptr, nullptr, napi_enumerable, nullptr},
       {"readExtents", nullptr, read_extents, nullptr, nullptr, nullptr, napi_enumerable, nullptr},

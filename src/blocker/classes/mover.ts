@@ -1,0 +1,139 @@
+/**
+ * Moves immutable block objects into one pool, under their names.
+ *
+ * Terms: a *run* is one attempt of a move, and its *stamp* exceeds those of all earlier runs and every owner's epoch.
+ * A run may pause at any point, and continue after later runs have finished.
+ *
+ * Invariant: a run deletes a copy only after it has stamped another, and the store refuses to delete a copy with a
+ * higher stamp. The copy with the highest stamp can thus be deleted only by a run that has left one elsewhere.
+ */
+import { ArchipelagoError, BufferPool, type Generation, Semaphore } from '../../base/index.ts';
+import { dataRanges } from '../ranges.ts';
+import type { ObjectName } from '../store.ts';
+import type { Copy, Placement } from './placement.ts';
+import type { Pool } from './pool.ts';
+
+const FIRST_STAMP = 2 ** 52;
+/** The data of the objects in flight. Each takes two buffers. */
+const MAX_BYTES = 32 << 20;
+/** An attempt fails if a healing or another run changes the object meanwhile. */
+const MAX_ATTEMPTS = 8;
+
+export type MoveOutcome =
+  | { readonly kind: 'moved' | 'present'; readonly sizeBytes: number }
+  /** With `overtaken`, a later run has decided where the object belongs. */
+  | { readonly kind: 'missing' | 'overtaken' };
+
+/** Resolves when this many bytes may be written. */
+export type Admit = (bytes: number) => Promise<void>;
+
+export class Mover<Of extends Pool = Pool> {
+  private readonly placement: Placement<Of>;
+  private readonly target: Of;
+  private readonly stamp: number;
+  private readonly buffers = new BufferPool(2 * MAX_BYTES);
+  private readonly memory = new Semaphore(Number.POSITIVE_INFINITY, MAX_BYTES);
+  private readonly inFlight = new Map<string, Promise<MoveOutcome>>();
+
+  /** `run` must be a generation that was allocated for this run. */
+  constructor(placement: Placement<Of>, target: Of, run: Generation) {
+    this.placement = placement;
+    this.target = target;
+    this.stamp = FIRST_STAMP + run;
+  }
+
+  /** No owner may ever change the object again. */
+  move(name: ObjectName, admit: Admit): Promise<MoveOutcome> {
+    // Two attempts with one stamp could delete each other's copies.
+    const key = `${name.generation}/${name.index}`;
+    const moving = this.inFlight.get(key) ?? this.repeat(name, admit).finally(() => this.inFlight.delete(key));
+    this.inFlight.set(key, moving);
+    return moving;
+  }
+
+  private async repeat(name: ObjectName, admit: Admit): Promise<MoveOutcome> {
+    try {
+      for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+        const outcome = await this.attempt(name, admit);
+        if (outcome !== null) return outcome;
+      }
+    } catch (error) {
+      if (error instanceof ArchipelagoError && error.code === 'stale-epoch') return { kind: 'overtaken' };
+      throw error;
+    }
+    const what = `object ${name.generation}/${name.index}`;
+    throw new ArchipelagoError('io-error', `each copy of ${what} in class '${this.target.className}' has differed`, {
+      hint: 'the original was kept; see `ceph health detail`',
+    });
+  }
+
+  /** Returns null if the attempt must be repeated. */
+  private async attempt(name: ObjectName, admit: Admit): Promise<MoveOutcome | null> {
+    const { target } = this;
+    const copies = await this.placement.findAll(name);
+    if (copies.length === 0) return { kind: 'missing' };
+    const sources = copies.filter(({ pool }) => pool !== target);
+    const sizeBytes = Math.max(...copies.map((copy) => copy.sizeBytes));
+    const exists = sources.length < copies.length;
+    // Also without a source: an earlier run may be about to delete this copy.
+    if (exists && !(await target.stamp(name, this.stamp))) return null;
+    if (sources.length === 0) return { kind: 'present', sizeBytes };
+    const transfer = async () => {
+      if (!exists && !(await this.copy(name, sources[0]!, admit))) return false;
+      for (const { pool } of sources) if (!(await this.dropDuplicate(name, pool, sizeBytes))) return false;
+      return true;
+    };
+    return (await this.memory.run(transfer, { weight: sizeBytes })) ? { kind: 'moved', sizeBytes } : null;
+  }
+
+  private async copy(name: ObjectName, { pool, sizeBytes }: Copy<Of>, admit: Admit): Promise<boolean> {
+    const bytes = this.buffers.take(sizeBytes);
+    try {
+      if (!(await pool.read(name, bytes))) return false;
+      const ranges = dataRanges(bytes);
+      await admit(ranges.reduce((sum, range) => sum + range.bytes.byteLength, 0));
+      return await this.target.create(name, ranges, this.stamp);
+    } finally {
+      this.buffers.release(bytes);
+    }
+  }
+
+  /** Deletes the source's copy if it equals the target's. If they differ, it deletes the target's, and returns false. */
+  private async dropDuplicate(name: ObjectName, source: Of, sizeBytes: number): Promise<boolean> {
+    const { placement, target, stamp } = this;
+    const [comparison] = await Promise.all([this.compare(name, source, sizeBytes), placement.confirmOpen(target)]);
+    if (comparison === 'equal') await source.remove(name, stamp);
+    if (comparison === 'different' && (await source.stamp(name, stamp))) {
+      await placement.confirmOpen(source);
+      await target.remove(name, stamp);
+    }
+    return comparison === 'equal';
+  }
+
+  private async compare(name: ObjectName, source: Of, sizeBytes: number): Promise<'equal' | 'different' | 'changed'> {
+    const [original, copy] = [this.buffers.take(sizeBytes), this.buffers.take(sizeBytes)];
+    // After an error, a read may still own its buffer.
+    const [sizeNow, ...found] = await Promise.all([
+      source.sizeOf(name),
+      source.read(name, original),
+      this.target.read(name, copy),
+    ]);
+    const isEqual = Buffer.compare(original, copy) === 0;
+    for (const bytes of [original, copy]) this.buffers.release(bytes);
+    // A healing may have restored the end of a truncated object.
+    if (sizeNow === null || sizeNow > sizeBytes || found.includes(false)) return 'changed';
+    return isEqual ? 'equal' : 'different';
+  }
+}
+
+/** Returns a mover for one run. The new revision makes the searches in flight continue; see `placement.ts`. */
+export async function beginRun<Of extends Pool>(placement: Placement<Of>, className: string, run: Generation) {
+  await announceMove(placement);
+  return new Mover(placement, await placement.poolForNew(className), run);
+}
+
+/** Also ends a run: all processes then drop their hints. */
+export async function announceMove<Of extends Pool>(placement: Placement<Of>): Promise<void> {
+  await placement.refresh();
+  if (placement.hasClasses) await placement.change(({ classes }) => classes);
+}
