@@ -39,6 +39,8 @@ export interface CephCluster {
 }
 
 export const NAMESPACE_PREFIX = 'archipelago-';
+/** The cluster's user may access these pools from the start, so that a node needs no restart. */
+export const CLASS_POOLS = { fast: 'class-fast', cold: 'class-cold', spare: 'class-spare' } as const;
 const LOOPBACK = '127.0.0.1';
 const USER = 'archipelago';
 const MAPS_POOL = 'maps';
@@ -127,7 +129,7 @@ export async function createErasureCodedPool(
 }
 
 async function makeUser(directory: string, confFile: string): Promise<void> {
-  const objects = [MAPS_POOL, BLOCKS_POOL]
+  const objects = [MAPS_POOL, BLOCKS_POOL, ...Object.values(CLASS_POOLS)]
     .map((pool) => `allow rw pool=${pool} namespace=${NAMESPACE_PREFIX}*`)
     .join(', ');
   const key = await ceph(confFile, 'auth', 'get-or-create', `client.${USER}`, 'mon', 'allow r', 'osd', objects);

@@ -15,6 +15,7 @@ import { siteStateOperations } from './backups/site-state.ts';
 import { backupTargetOperations } from './backups/targets.ts';
 import { bucketOperations } from './buckets.ts';
 import { cacheOperations } from './caches.ts';
+import { classOperations } from './classes.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
 import { eventOperations } from './events.ts';
@@ -60,6 +61,7 @@ export const OPERATIONS = {
   ...groupSnapshotOperations,
   ...ioLimitOperations,
   ...writerOperations,
+  ...classOperations,
   ...transferOperations,
   ...backupSessionOperations,
   ...restoreSessionOperations,

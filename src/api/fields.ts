@@ -3,6 +3,7 @@ import type { z } from 'zod';
 import {
   blockSizeProblem,
   chunkSizeProblem,
+  classNameProblem,
   type ErrorCode,
   labelKeyProblem,
   labelValueProblem,
@@ -11,6 +12,7 @@ import {
   MIN_BLOCK_BYTES,
   type Problem,
   SECTOR_BYTES,
+  s3ClassProblem,
   sizeProblem,
   volumeNameProblem,
 } from '../base/index.ts';
@@ -43,6 +45,11 @@ export const chunkSize = (z: Zod) =>
   withRule(z.number(), chunkSizeProblem).describe(
     `bytes, a power of two from ${MIN_BLOCK_BYTES} to ${MAX_BLOCK_BYTES}; default: as in the last backup, or 1 MiB`,
   );
+
+export const className = (z: Zod) =>
+  withRule(z.string(), classNameProblem).describe('a storage class: 1 to 63 of a-z 0-9 _ -');
+
+export const s3ClassName = (z: Zod) => withRule(z.string(), s3ClassProblem);
 
 export const labelValue = (z: Zod) =>
   withRule(z.string(), labelValueProblem).describe('up to 255 bytes of UTF-8 without control characters');

@@ -61,6 +61,7 @@ import type {
   VolumeStats,
 } from '../volume/index.ts';
 import { BACKUP_WORKER_METHODS } from './backup-worker-methods.ts';
+import { CLASS_METHODS, LOCAL_CLASS_METHODS } from './class-methods.ts';
 import { type Attachments, FANOUT_METHODS, type MemberStatus, type NodeReport } from './fanout/methods.ts';
 import type { HistoryRequest, HistoryResponse } from './history-messages.ts';
 import { JOB_METHODS } from './job-methods.ts';
@@ -386,6 +387,7 @@ export const FORWARDED_METHODS = {
   ...VOLUME_METHODS,
   // For the store:
   ...STORE_KEY_METHODS,
+  ...CLASS_METHODS,
   sealLogs: method<{ seals: readonly Seal[] }>({ ...QUERY, timeoutMs: 30_000 }),
   storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
   /** Changes the files in the store's directory that the caller has read with `startMountProbe`. */
@@ -499,6 +501,7 @@ export const DATA_PROCESS = {
     loadHistory: LOAD_METHODS.loadHistory,
     ...STORE_METHODS,
     ...LOCAL_STORE_KEY_METHODS,
+    ...LOCAL_CLASS_METHODS,
     ...PROCESS_METHODS,
   },
 };

@@ -22,6 +22,7 @@ export {
   withUnits,
 } from './core/entry.ts';
 export { decodeHeader } from './core/header.ts';
+export { IdSet } from './core/id-set.ts';
 export { UNITS } from './core/layout.ts';
 export { MapBuilder, newMap } from './core/new-map.ts';
 export { samePage } from './core/page.ts';

@@ -40,6 +40,7 @@ const RULES = {
   label: SETTINGS,
   limit: SETTINGS,
   setWriters: SETTINGS,
+  beginMove: SETTINGS,
   grantAccess: SETTINGS,
   revokeAccess: SETTINGS,
   open: SETTINGS,

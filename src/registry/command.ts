@@ -11,7 +11,17 @@ import type { Frozen } from './records.ts';
 import type { State } from './state.ts';
 
 type Fields = Readonly<Record<string, z.ZodType>>;
-type Values<Of extends Fields> = { readonly [Key in keyof Of]: Frozen<z.output<Of[Key]>> };
+
+/** An optional field was added at a later level than its command. `levelOf` must name it. */
+export type Values<Schemas> = {
+  readonly [Key in keyof Schemas as Schemas[Key] extends z.ZodExactOptional ? never : Key]: Frozen<
+    z.output<Schemas[Key]>
+  >;
+} & {
+  readonly [Key in keyof Schemas as Schemas[Key] extends z.ZodExactOptional ? Key : never]?: Frozen<
+    z.output<Schemas[Key]>
+  >;
+};
 
 export interface Definition<Of extends Fields, Value extends z.ZodType> {
   /** The lowest feature level at which the command may be proposed. */

@@ -17,6 +17,9 @@ import { suspensionCommands } from './accounts/suspensions.ts';
 import { hasBucketFields, tokenCommands } from './accounts/tokens.ts';
 import { userCommands } from './accounts/users.ts';
 import { type Basis, type BoundType, hasBasis } from './basis.ts';
+import { classCommands } from './classes/classes.ts';
+import { moveCommands } from './classes/moves.ts';
+import type { Values } from './command.ts';
 import { gcCommands } from './gc/gc.ts';
 import { removalCommands } from './gc/removals.ts';
 import { damageCommands } from './health/damage.ts';
@@ -93,27 +96,18 @@ export const COMMANDS = {
   ...suspensionCommands,
   ...standbyCommands,
   ...promotionCommands,
+  ...classCommands,
+  ...moveCommands,
 };
 
 type Commands = typeof COMMANDS;
-
-/** An optional field was added at a later level than its command. `levelOf` must name it. */
-type FieldsOf<Schemas> = {
-  readonly [Key in keyof Schemas as Schemas[Key] extends z.ZodExactOptional ? never : Key]: Frozen<
-    z.output<Schemas[Key]>
-  >;
-} & {
-  readonly [Key in keyof Schemas as Schemas[Key] extends z.ZodExactOptional ? Key : never]?: Frozen<
-    z.output<Schemas[Key]>
-  >;
-};
 
 /**
  * A command in the Raft log. Commands carry their preconditions, such as a volume's id and epoch, so an entry that
  * commits late is harmless.
  */
 export type Command = {
-  readonly [Type in keyof Commands]: { readonly type: Type } & FieldsOf<Commands[Type]['fields']> &
+  readonly [Type in keyof Commands]: { readonly type: Type } & Values<Commands[Type]['fields']> &
     (Type extends BoundType ? { readonly basis?: Basis } : unknown);
 }[keyof Commands];
 
@@ -138,6 +132,10 @@ function usesWriterRule(command: Command): boolean {
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
+  return 'class' in command ? FEATURES.classes : levelWithoutClass(command);
+}
+
+function levelWithoutClass(command: Command): number {
   if (usesWriterRule(command)) return FEATURES.oneWriter;
   if (targetOf(command)?.allowPlain) return FEATURES.plainTargetConsent;
   if (hasBasis(command)) return Math.max(PAST_FEATURES.basis, COMMANDS[command.type].level);

@@ -3,6 +3,7 @@
 import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
 import { type Token, tokenRecord } from './accounts/tokens.ts';
+import { type ClassRecord, classRecord } from './classes/records.ts';
 import { type DamageEntry, damageEntry, damageKey } from './health/damage.ts';
 import { type HealthMute, healthMute } from './health/mutes.ts';
 import { type ScrubRecord, scrubRecord } from './health/scrub.ts';
@@ -46,6 +47,7 @@ interface EntryFormat<Value> {
 /** The record type of each kind of entry. Volume keys sort by id. Each field needs a fate in `recovery/fates`. */
 export interface Entries {
   readonly account: AccountIdentity;
+  readonly class: ClassRecord;
   readonly counters: Counters;
   readonly collection: GcRecord;
   readonly damage: DamageEntry;
@@ -70,6 +72,7 @@ export interface Entries {
 
 export const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } = {
   account: { schema: accountIdentity, keyOf: ({ name }) => `a/${name}` },
+  class: { schema: classRecord, keyOf: ({ name }) => `l/${name}` },
   counters: { schema: counters, keyOf: () => 'c' },
   collection: { schema: gcRecord, keyOf: () => 'g' },
   damage: { schema: damageEntry, keyOf: damageKey },
@@ -104,6 +107,7 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   i: 'invitation',
   j: 'schedule',
   k: 's3Secret',
+  l: 'class',
   m: 'mute',
   n: 'node',
   p: 'promotion',

@@ -7,6 +7,8 @@ export type { Token } from './accounts/tokens.ts';
 export { accountExists } from './accounts/users.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
+export { refuseUsedClass } from './classes/classes.ts';
+export { type ClassRecord, classOf, classOfGeneration, isMoveSnapshot, moveSnapshotName } from './classes/records.ts';
 export { propose } from './client.ts';
 export { commandBatches, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';
@@ -48,6 +50,9 @@ export type {
   GcRecord,
   Lineage,
   LogEnd,
+  Move,
+  MoveProgress,
+  MoveReport,
   NamedKey,
   NodeRecord,
   Removal,

@@ -5,6 +5,8 @@
  */
 import { z } from 'zod';
 import { ACCOUNT_LABEL, type Epoch, MIN_BLOCK_BYTES, PAST_FEATURES, type VolumeId, wasEnabled } from '../base/index.ts';
+import { inheritClass } from './classes/classes.ts';
+import { givenClass } from './classes/records.ts';
 import { command } from './command.ts';
 import { scopeOfObjectClone, scopeOfSnapshot } from './gc/scopes.ts';
 import { ownedVolume, refusal, update, volumeOf } from './lookup.ts';
@@ -39,7 +41,7 @@ export const objectIndexCommands = {
         importer: null,
         labels: {},
       };
-      return addVolume(state, { name: OBJECT_INDEX_NAME, kind: 'table', createdAt, ...nothing });
+      return addVolume(state, { name: OBJECT_INDEX_NAME, kind: 'table', createdAt, class: undefined, ...nothing });
     },
     PAST_FEATURES.objects,
   ),
@@ -73,9 +75,10 @@ export const objectIndexCommands = {
       sizeBytes: z.number(),
       blockSizeBytes: z.number(),
       createdAt: time,
+      class: givenClass,
     },
     volumeRecord,
-    (state, { generation, root, name, account, sizeBytes, blockSizeBytes, createdAt }) => {
+    (state, { generation, root, name, account, sizeBytes, blockSizeBytes, createdAt, class: given }) => {
       const table = state.idOfName(OBJECT_INDEX_NAME);
       const isHeld = table !== undefined && volumeOf(state, table).record.uploads?.includes(generation);
       if (!isHeld) throw refusal('conflict', 'the map of the file was made too long ago', 'try again');
@@ -95,6 +98,7 @@ export const objectIndexCommands = {
         importer: null,
         labels,
         createdAt,
+        class: inheritClass(state, given, null),
         ...scopeOfObjectClone(state, generation, root),
         ...markOfNewVolume(state.level, labels),
       });
@@ -123,6 +127,8 @@ export const objectIndexCommands = {
         importer: null,
         labels: {},
         createdAt,
+        // The object records the class.
+        class: undefined,
         ...scopeOfSnapshot(record),
       });
     },

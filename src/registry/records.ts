@@ -167,6 +167,47 @@ export const restoredState = z.strictObject({
   isPromoted: z.boolean(),
 });
 
+export const moveProgress = z.strictObject({
+  doneBlocks: counter,
+  totalBlocks: counter,
+  movedBytes: counter,
+  /** Why the move makes no progress. */
+  waiting: z.string().nullable(),
+});
+
+export type MoveProgress = Frozen<z.output<typeof moveProgress>>;
+
+/** The result of a move's last run. */
+export const moveReport = z.strictObject({
+  movedBlocks: counter,
+  movedBytes: counter,
+  /** The data that is left in other classes. Its bytes include holes. */
+  staying: z.array(z.strictObject({ class: z.string(), blocks: counter, bytes: counter })),
+  damagedBlocks: counter,
+  clones: counter,
+});
+
+export type MoveReport = Frozen<z.output<typeof moveReport>>;
+
+/** See `classes/moves.ts`. */
+const move = z.strictObject({
+  id: generation,
+  state: z.enum(['running', 'done', 'cancelled']),
+  inherited: z.boolean(),
+  /** 0 is no limit. */
+  bytesPerSecond: counter,
+  startedAt: time,
+  finishedAt: time.nullable(),
+  /** The hidden snapshot, once the owner has taken it. */
+  snapshotId: volumeId.nullable(),
+  /** Only this run can finish the move. */
+  run: generation.nullable(),
+  progress: moveProgress.nullable(),
+  report: moveReport.nullable(),
+});
+
+export type Move = Frozen<z.output<typeof move>>;
+
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
@@ -272,6 +313,15 @@ export const volumeRecord = z.strictObject({
   manyWriters: z.literal(true).optional(),
   /** From level 8, grows with whatever may roll the data back: a revert, a shrink, a recovery or an accepted loss. */
   resets: counter.optional(),
+  /** The storage class. Absent for the default one, and for hidden snapshots. */
+  class: z.string().optional(),
+  /** The classes in which open generations from before a move create their objects, oldest first. */
+  formerClasses: z
+    .array(z.strictObject({ class: z.string(), below: generation }))
+    .min(1)
+    .optional(),
+  /** The running or last move to `class`. */
+  move: move.optional(),
 });
 
 export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;

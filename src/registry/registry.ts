@@ -16,6 +16,7 @@ import type { StateChange, StateMachine } from '../raft/index.ts';
 import type { Token } from './accounts/tokens.ts';
 import { type AppliedCommand, previousRecords } from './applied.ts';
 import { advanceRevision, checkBasis, hasBasis } from './basis.ts';
+import type { ClassRecord } from './classes/records.ts';
 import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { type DamageEntry, isDamageInUse } from './health/damage.ts';
@@ -295,6 +296,11 @@ export class Registry implements StateMachine {
   /** The schedules for snapshots and backups, by id. */
   get schedules(): ReadonlyMap<string, Schedule> {
     return this.state.schedules;
+  }
+
+  /** The storage classes besides the default one, by name. */
+  get classes(): ReadonlyMap<string, ClassRecord> {
+    return this.state.classes;
   }
 
   /** Returns the whole damage record. */

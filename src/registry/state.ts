@@ -6,6 +6,7 @@
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
 import type { Token } from './accounts/tokens.ts';
+import type { ClassRecord } from './classes/records.ts';
 import { decodeEntry, type Entries, encodeEntry, keyOf, type RegistryEntry } from './entries.ts';
 import { retireMap } from './gc/removals.ts';
 import { generationProblem } from './generations.ts';
@@ -67,6 +68,7 @@ export type RegistryChange =
   | { readonly kind: 'collection'; readonly collection: GcRecord }
   | { readonly kind: 'level'; readonly level: number }
   | { readonly kind: 'schedule'; readonly scheduleId: string }
+  | { readonly kind: 'class' }
   | { readonly kind: 'scrub' }
   | { readonly kind: 'standby' }
   | { readonly kind: 'damage'; readonly entry: DamageEntry; readonly isDropped: boolean }
@@ -98,6 +100,7 @@ export class State {
   private readonly damageEntries = new Map<string, DamageEntry>();
   private readonly mutesByCode = new Map<string, HealthMute>();
   private readonly accountsByName = new Map<string, AccountIdentity>();
+  private readonly classesByName = new Map<string, ClassRecord>();
   private lastRestore: SiteRestore | null = null;
   private followed: Standby | null = null;
   private secret: string | null = null;
@@ -146,6 +149,7 @@ export class State {
     for (const { kind, value } of stored) if (kind === 's3Secret') state.secretForS3 = value.secret;
     for (const { kind, value } of stored) if (kind === 'mute') state.mutesByCode.set(value.code, freeze(value));
     for (const { kind, value } of stored) if (kind === 'account') state.accountsByName.set(value.name, freeze(value));
+    for (const { kind, value } of stored) if (kind === 'class') state.classesByName.set(value.name, freeze(value));
     for (const { kind, value } of stored) if (kind === 'siteRestore') state.lastRestore = freeze(value);
     for (const { kind, value } of stored) if (kind === 'standby') state.followed = freeze(value);
     // The volumes are checked against the counters and the nodes.
@@ -169,6 +173,7 @@ export class State {
       ...(this.lastRestore === null ? [] : [{ kind: 'siteRestore', value: this.lastRestore } as const]),
       ...(this.followed === null ? [] : [{ kind: 'standby', value: this.followed } as const]),
       ...Array.from(this.accountsByName.values(), (value) => ({ kind: 'account', value }) as const),
+      ...Array.from(this.classesByName.values(), (value) => ({ kind: 'class', value }) as const),
       ...Array.from(this.damageEntries.values(), (value) => ({ kind: 'damage', value }) as const),
       ...Array.from(this.forgottenShards.values(), (value) => ({ kind: 'forgotten', value }) as const),
       ...Array.from(this.invitations.values(), (value) => ({ kind: 'invitation', value }) as const),
@@ -552,6 +557,26 @@ export class State {
     if (account === undefined) return;
     this.undo.set(this.accountsByName, name, undefined);
     this.pendingWrites.set(keyOf('account', account), null);
+  }
+
+  /** By name, without the default class. Their order differs between replicas. */
+  get classes(): ReadonlyMap<string, ClassRecord> {
+    return this.classesByName;
+  }
+
+  putClass(record: ClassRecord): ClassRecord {
+    this.undo.set(this.classesByName, record.name, freeze(record));
+    this.write('class', record);
+    this.pendingEvents.push({ kind: 'class' });
+    return record;
+  }
+
+  removeClass(name: string): void {
+    const record = this.classesByName.get(name);
+    if (record === undefined) return;
+    this.undo.set(this.classesByName, name, undefined);
+    this.pendingWrites.set(keyOf('class', record), null);
+    this.pendingEvents.push({ kind: 'class' });
   }
 
   get siteRestore(): SiteRestore | null {

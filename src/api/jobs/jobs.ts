@@ -17,7 +17,7 @@ const jobProgress = (z: Zod) =>
     done: z.number(),
     total: z.number().nullable().describe('null if it is unknown'),
     unit: z.string().describe('a plural noun, such as `bytes`, `records` or `volumes`'),
-    waiting: z.string().exactOptional().describe('why the job waits for its backup target'),
+    waiting: z.string().exactOptional().describe('why the job waits, as for its backup target'),
     phase: z.string().exactOptional().describe('the current step, if each step has its own count'),
   });
 
@@ -25,10 +25,10 @@ export type JobView = Infer<typeof jobView>;
 export const jobView = (z: Zod) =>
   z.object({
     id: z.string().describe('unique, also across restarts'),
-    kind: z.string().describe('such as `check`, `hash`, `clone`, `drain`, `import`, `export`, `gc` or `scrub`'),
+    kind: z.string().describe('such as `check`, `hash`, `clone`, `drain`, `import`, `export`, `move`, `gc` or `scrub`'),
     target: z.string().nullable().describe('the volume, object or node that the job works on'),
     node: z.string().describe('the node that runs the job'),
-    caller: z.string().nullable().describe('null for GC, scrubs and scheduled runs, which the leader starts'),
+    caller: z.string().nullable().describe('null for GC, scrubs, moves and scheduled runs, which the leader starts'),
     role: z.enum(ROLES).describe('the least role that may cancel the job and see its result'),
     state: z.enum(['running', 'done', 'failed', 'cancelled']),
     startedAt: timestamp(z),

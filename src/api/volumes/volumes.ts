@@ -3,6 +3,7 @@ import type { z as zod } from 'zod';
 import {
   accountName,
   blockSize,
+  className,
   flag,
   forceName,
   labelMap,
@@ -26,6 +27,37 @@ const replacement = (z: Zod) =>
     .object({ successor: z.string().describe('its name at that time'), replacedAt: timestamp(z) })
     .exactOptional()
     .describe('only while the volume refuses writers, because another one has taken its place');
+
+export type MoveView = Infer<typeof moveView>;
+export const moveView = (z: Zod) =>
+  z.object({
+    id: z.string().describe('differs between the moves of a volume'),
+    state: z.enum(['running', 'done', 'cancelled']),
+    inherited: z.boolean(),
+    bytesPerSecond: z.number().describe('0 is no limit'),
+    startedAt: timestamp(z),
+    progress: z
+      .object({
+        doneBlocks: z.number(),
+        totalBlocks: z.number(),
+        movedBytes: z.number(),
+        waiting: z.string().nullable().describe('why the move makes no progress; it keeps trying'),
+      })
+      .nullable()
+      .describe('it starts from 0 after an interruption, and quickly passes the blocks that were moved'),
+    report: z
+      .object({
+        movedBlocks: z.number().describe('since the last interruption'),
+        movedBytes: z.number(),
+        staying: z
+          .array(z.object({ class: z.string(), blocks: z.number(), bytes: z.number().describe('with holes') }))
+          .describe('inherited and damaged data in other classes'),
+        damagedBlocks: z.number().describe('blocks that are damaged or missing, and were not moved'),
+        clones: z.number().describe("the clones of the volume's snapshots, which read the moved data too"),
+      })
+      .nullable()
+      .describe('only in the state `done`'),
+  });
 
 export type VolumeView = Infer<typeof volumeView>;
 export const volumeView = (z: Zod) =>
@@ -55,6 +87,8 @@ export const volumeView = (z: Zod) =>
     labels: z.record(z.string(), z.string()),
     protected: z.literal(true).optional().describe('only while removal, revert and shrinking are refused'),
     manyWriters: z.literal(true).optional().describe('only while several clients may write; since 0.8.0'),
+    class: z.string().optional().describe('the storage class; absent if it is `default`; since 0.8.0'),
+    move: moveView(z).optional().describe('only while a move to `class` is running, or after its cancellation'),
     replaced: replacement(z),
     unresponsiveNodes: z
       .array(z.string())
@@ -171,11 +205,14 @@ export type CloneFormat = (typeof CLONE_FORMATS)[number] | 'auto';
 
 const objectPath = (z: Zod) => z.string().describe('the object, as /ACCOUNT/BUCKET/NAME');
 
+const newClass = (z: Zod) => className(z).optional().describe('default: `default`; since 0.8.0');
+
 const cloneBody = (z: Zod) =>
   newName(z).extend({
     size: volumeSize(z).optional(),
     account: accountName(z).optional().describe("default: the source's account"),
     labels: labelMap(z, labelValue(z)).optional().describe('set together with the creation'),
+    class: className(z).optional().describe("default: the source's class; since 0.8.0"),
   });
 
 export type FormerStateView = Infer<typeof formerStateView>;
@@ -229,6 +266,7 @@ export const volumeOperations = {
         labels: labelMap(z, labelValue(z)).optional(),
         account: accountName(z).optional().describe("the account that may read the volume's snapshots as objects"),
         writers: writerSetting(z).optional().describe('default: `one`; `many` needs feature level 8; since 0.8.0'),
+        class: newClass(z),
       }),
     response: volumeView,
   },
@@ -562,7 +600,7 @@ export const transferOperations = {
     role: 'operator',
     kind: 'stream',
     status: 201,
-    body: (z) => newName(z).extend({ size: volumeSize(z), blockSize: blockSize(z).optional() }),
+    body: (z) => newName(z).extend({ size: volumeSize(z), blockSize: blockSize(z).optional(), class: newClass(z) }),
     response: (z) => volumeView(z).extend({ uri: z.string().describe('only the responding node serves the volume') }),
   },
   finishImport: {

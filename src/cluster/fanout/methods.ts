@@ -13,6 +13,7 @@ export const REGISTER_TIMEOUT_MS = 1500;
 /** The methods that a relay accepts. All are idempotent, because a request may be repeated at another relay. */
 export const RELAYED_METHODS = [
   'audit',
+  'checkClassPool',
   'clients',
   'jobs',
   'load',

@@ -8,7 +8,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     'Store and protect volumes:': ['volume', 'backup', 'schedule', 'standby', 'trash'],
     'Store and share objects:': ['account', 'objects', 'sync', 'share', 'key', 'member', 'login', 'logout'],
     'Monitor:': ['status', 'health', 'doctor', 'top', 'events', 'job'],
-    'Maintain the cluster:': ['cluster', 'node', 'gc', 'scrub', 'cache', 'store-key'],
+    'Maintain the cluster:': ['cluster', 'node', 'class', 'gc', 'scrub', 'cache', 'store-key'],
     'Control access:': ['token', 'whoami', 'access'],
     'Connect platforms:': ['ganeti', 'csi', 'kubernetes', 'openstack'],
   },
@@ -18,7 +18,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, readonly string[]>
     'Change:': ['resize', 'rename', 'label', 'limit', 'protect', 'unprotect'],
     'Snapshot and roll back:': ['snapshot', 'snapshot-group', 'revert', 'diff'],
     'Attach clients:': ['uri', 'map', 'unmap', 'mapped', 'writers', 'disconnect'],
-    'Move and lock:': ['migrate', 'open', 'close', 'lock', 'unlock'],
+    'Move and lock:': ['migrate', 'move', 'open', 'close', 'lock', 'unlock'],
     'Verify and recover:': ['check', 'hash', 'accept'],
   },
 };

@@ -13,7 +13,7 @@ import type {
 import type { AssessedCluster } from '../../api/cluster.ts';
 import { describeWait, waitHint } from '../../api/floor.ts';
 import { formerNameText } from '../../api/text/former-names.ts';
-import { formatLabel, plural, quotePadded, REPLACED_LABEL } from '../../base/index.ts';
+import { DEFAULT_CLASS, formatLabel, plural, quotePadded, REPLACED_LABEL } from '../../base/index.ts';
 import { formatLimits } from '../../terminal/io-limits.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -30,18 +30,31 @@ const BACKUP_LAG_WARNING_MS = 10_000;
 export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): string {
   if (volumes.length === 0 && isPart) return 'No matching volumes.';
   if (volumes.length === 0) return 'No volumes. Create one with `archipelago volume create NAME --size 10G`.';
+  const hasClasses = volumes.some((volume) => volume.class || volume.move);
   const rows = volumes.map((volume) => [
     quotePadded(volume.name),
     replacementText(volume) === null ? volume.kind : 'volume (replaced)',
     formatSize(volume.size),
     allocatedText(volume, formatSize),
+    ...(hasClasses ? [`${volume.class ?? DEFAULT_CLASS}${volume.move?.state === 'running' ? ' (moving)' : ''}`] : []),
     volume.owner?.node ?? NOTHING,
     clientCount(volume),
     quotePadded(volume.origin ?? NOTHING),
     formatTime(volume.createdAt),
     labelsText(volume) || NOTHING,
   ]);
-  const header = ['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'CREATED', 'LABELS'];
+  const header = [
+    'NAME',
+    'KIND',
+    'SIZE',
+    'ALLOCATED',
+    ...(hasClasses ? ['CLASS'] : []),
+    'OWNER',
+    'CLIENTS',
+    'ORIGIN',
+    'CREATED',
+    'LABELS',
+  ];
   const optional = ['OWNER', 'CLIENTS', 'LABELS', 'ALLOCATED', 'ORIGIN', 'CREATED'];
   const text = table(header, rows, ['SIZE', 'ALLOCATED', 'CLIENTS'], optional);
   const nodes = [...new Set(volumes.flatMap(({ unresponsiveNodes = [] }) => unresponsiveNodes))].sort();
@@ -70,6 +83,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['size', exactSize(volume.size)],
     ['block size', formatSize(volume.blockSize)],
     ['allocated', allocatedText(volume, exactSize) + (volume.allocatedBytesOutdated ? OUTDATED : '')],
+    ...(volume.class || volume.move ? [['class', classText(volume)] as const] : []),
     ['origin', quotePadded(volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING))],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [clientCount(volume), ...(volume.attached ?? []).map(clientText)].join(', ')],
@@ -95,6 +109,14 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
         ]
       : []),
   ]);
+}
+
+function classText({ class: name = DEFAULT_CLASS, move }: VolumeView): string {
+  if (move === undefined) return name;
+  if (move.state !== 'running') return `${name}; the move was cancelled, so some data is in other classes`;
+  const { doneBlocks = 0, totalBlocks = 0, waiting = null } = move.progress ?? {};
+  const done = totalBlocks === 0 ? '' : `, ${doneBlocks} of ${plural(totalBlocks, 'block')} done`;
+  return `${name}; moving${done}${waiting === null ? '' : `; waiting: ${waiting}`}`;
 }
 
 function replacementText({ kind, replaced, labels }: VolumeView): string | null {

@@ -12,8 +12,10 @@ import { objectTransferHandlers } from '../../services/backups/object-transfers.
 import { restoreSessionHandlers } from '../../services/backups/restore-sessions.ts';
 import { backupSessionHandlers } from '../../services/backups/sessions.ts';
 import { cacheHandlers } from '../../services/caches/handlers.ts';
+import { classHandlers } from '../../services/classes/handlers.ts';
+import { moveHandlers } from '../../services/classes/move-handlers.ts';
 import { eventHandlers, type NodeEvents } from '../../services/events/events.ts';
-import { type GcHandlerOptions, gcHandlers } from '../../services/gc/handlers.ts';
+import { type GcHandlerOptions, gcHandlers, startCycle } from '../../services/gc/handlers.ts';
 import { healthHandlers } from '../../services/health/handlers.ts';
 import type { HealthMonitor } from '../../services/health/monitor.ts';
 import { jobHandlers } from '../../services/jobs/handlers.ts';
@@ -66,6 +68,8 @@ export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): Ad
     ...groupSnapshotHandlers(cluster),
     ...ioLimitHandlers(cluster),
     ...writerHandlers(cluster),
+    ...classHandlers(cluster, { ...options, collect: (signal) => startCycle(cluster, options, true, signal) }),
+    ...moveHandlers(cluster),
     diffVolume: diffHandler(cluster, options.request),
     snapshotDamage: async ({ name }) => snapshotDamage(cluster.registry, options.request, await cluster.find(name)),
     beginImport: ({ body }) => checkNewName(cluster, body).then(() => imports.begin(body)),

@@ -23,6 +23,7 @@ import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
 import { KeySharing } from '../../services/backups/key-sharing.ts';
 import { BackupProcesses } from '../../services/backups/processes.ts';
 import { BackupSweeper } from '../../services/backups/sweeper.ts';
+import { MoveWorker } from '../../services/classes/move-worker.ts';
 import { ScopedGcWorker } from '../../services/gc/scoped-worker.ts';
 import { GcWorker } from '../../services/gc/worker.ts';
 import { jobMethods } from '../../services/jobs/handlers.ts';
@@ -101,6 +102,7 @@ export function createServices(options: ServicesOptions) {
     new ShrinkSweeper(context),
     new StandbyWorker(context),
     new RemovedNodeSweeper(context),
+    new MoveWorker(context),
   ]);
 
   const backupWorkers = new BackupWorkerHost(context);

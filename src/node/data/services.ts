@@ -19,6 +19,7 @@ import { blocksOf, epochOf, listLogs } from '../../recovery/log-inspection.ts';
 import { hasPart, invalidateSets, readCopies, removeSets } from '../../recovery/registry-backups.ts';
 import type { Command } from '../../registry/index.ts';
 import type { Caller, Handlers, ParametersOf } from '../../rpc/index.ts';
+import { classMethods } from '../../services/classes/data-methods.ts';
 import type { ClientStorage } from '../../services/nbd-clients/client-file.ts';
 import { ClientTable } from '../../services/nbd-clients/client-table.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
@@ -247,6 +248,7 @@ export function serviceMethods(
     ...registryBackupMethods(() => data().store.backups),
     ...sweeperMethods(() => data().store),
     ...storeKeyMethods(data),
+    ...classMethods(() => data().store),
     ...inspectionMethods(data),
     keptSnapshots: (query) => data().index.call('keptSnapshots', query),
     table: (table) => {

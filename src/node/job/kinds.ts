@@ -9,6 +9,7 @@ export const NODE_JOBS: JobLoaders = {
   hash: async () => (await import('../../services/scrub/job.ts')).serveHash,
   'block-hash': async () => (await import('../../services/scrub/job.ts')).serveBlockHash,
   'space-scan': async () => (await import('../../services/usage/job.ts')).serveSpaceScan,
+  move: async () => (await import('../../services/classes/job.ts')).serveMove,
   backup: async () => (await import('../../services/backups/job.ts')).serveBackup,
   'object-transfer': async () => (await import('../../services/backups/object-job.ts')).serveObjectTransfer,
   'backup-worker': async () => (await import('../../services/schedules/backups/job.ts')).serveBackupWorker,

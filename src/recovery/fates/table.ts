@@ -59,6 +59,16 @@ export const FATES = {
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
       manyWriters: ['keep', 'merge', 'restore'],
+      class: ['keep', 'copy', 'restore'],
+      formerClasses: ['keep', 'ignore', 'omit', same('class', 'below')],
+      move: ['keep', 'ignore', 'omit', {
+        ...same('id', 'state', 'inherited', 'bytesPerSecond', 'startedAt', 'finishedAt', 'snapshotId', 'run'),
+        progress: same('doneBlocks', 'totalBlocks', 'movedBytes', 'waiting'),
+        report: {
+          ...same('movedBlocks', 'movedBytes', 'damagedBlocks', 'clones'),
+          staying: same('class', 'blocks', 'bytes'),
+        },
+      }],
       // In a new cluster, no stored definition has the id of the restored volume.
       replaced: ['keep', 'merge', 'omit', same('successor', 'replacedAt', 'backup')],
       // The grants of a volume that the registry lacked could not be revoked since the recovery.
@@ -146,6 +156,7 @@ export const FATES = {
   // It may have ended a mute.
   mute: ['drop', 'ignore', 'omit', same('code', 'mutedUntil', 'severity', 'count', 'checksums')],
 
+  class: ['keep', 'ignore', 'omit', same('name', 'pool', 's3Name', 'isClosed')],
   trash: ['keep', 'ignore', 'omit', { clockMs: 'same', retentionMs: ['keep', 'merge', 'restore'] }],
   schedule: ['keep', 'ignore', 'restore', {
     ...same('scheduleId', 'name', 'labels', 'all', 'groupBy', 'cron', 'timeZone'),

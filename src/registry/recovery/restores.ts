@@ -5,6 +5,7 @@
 import { z } from 'zod';
 import { ACCOUNT_LABEL, type Epoch, PAST_FEATURES } from '../../base/index.ts';
 import { MAX_GRANTS } from '../accounts/access.ts';
+import { givenClass } from '../classes/records.ts';
 import { command } from '../command.ts';
 import { INCARNATION_RANGE } from '../incarnations.ts';
 import { liveNode, refusal, volumeOf } from '../lookup.ts';
@@ -93,11 +94,12 @@ export const restoreCommands = {
       image: z.string().nullable(),
       importer: z.strictObject({ node, livenessEpoch }),
       createdAt: time,
+      class: givenClass,
     },
     volumeRecord,
-    (state, { source, hasOrigin, image, importer, name, createdAt }, term) => {
+    (state, { source, hasOrigin, image, importer, ...fields }, term) => {
       liveNode(state, importer.node, importer.livenessEpoch);
-      const { originId, ancestorIds, image: _, ...created } = createFrom(state, { ...source, name, createdAt }, term);
+      const { originId, ancestorIds, image: _, ...created } = createFrom(state, { ...source, ...fields }, term);
       const record: VolumeRecord = {
         ...created,
         originId: hasOrigin ? originId : null,
@@ -128,7 +130,11 @@ export const restoreCommands = {
   ),
 };
 
-function createFrom(state: State, fields: StagingSource & { name: string; createdAt: string }, term: number) {
+function createFrom(
+  state: State,
+  fields: StagingSource & { name: string; createdAt: string; class?: string },
+  term: number,
+) {
   if ('snapshotId' in fields) return volumeCommands.clone.execute(state, { ...fields, sizeBytes: null }, term);
   if ('root' in fields) return objectIndexCommands.cloneFile.execute(state, { ...fields, account: '' }, term);
   return volumeCommands.create.execute(state, { ...fields, labels: {}, importer: null, manyWriters: undefined }, term);

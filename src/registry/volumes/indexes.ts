@@ -3,7 +3,8 @@
  * from the records and are not stored.
  */
 
-import { isPadded, type PageRef, type VolumeId } from '../../base/index.ts';
+import { DEFAULT_CLASS, isPadded, type PageRef, type VolumeId } from '../../base/index.ts';
+import { classesInUse, isMoveSnapshot } from '../classes/records.ts';
 import { IdGroups } from '../id-groups.ts';
 import { isHidden } from '../names.ts';
 import { RecordOrder } from '../record-order.ts';
@@ -12,8 +13,18 @@ import { reservedNamesOf } from '../reserved-names.ts';
 import { isBackupSnapshot } from './backup-snapshots.ts';
 import { doubtOf } from './doubt.ts';
 
-/** The properties by which records are looked up. Only `hidden` and `revoked` include hidden records. */
-type Trait = 'hidden' | 'revoked' | 'unclean' | 'lostWrites' | 'backup' | 'sealRequested' | 'shrinking' | 'replica';
+/** The properties by which records are looked up. Only the first four include hidden records. */
+type Trait =
+  | 'hidden'
+  | 'revoked'
+  | 'moving'
+  | 'moveSnapshot'
+  | 'unclean'
+  | 'lostWrites'
+  | 'backup'
+  | 'sealRequested'
+  | 'shrinking'
+  | 'replica';
 
 /** Totals over the records that users see: hidden records and unfinished imports are left out. */
 export interface VolumeTotals {
@@ -34,6 +45,7 @@ export class VolumeIndexes {
   readonly idOrder = new RecordOrder('id');
   private readonly origins = new IdGroups<VolumeId>();
   private readonly nodes = new IdGroups<string>();
+  private readonly classes = new IdGroups<string>();
   private readonly stickyHolders = new IdGroups<string>();
   private readonly expiredOwners = new IdGroups<string>();
   private readonly writerNodes = new IdGroups<string>();
@@ -54,6 +66,11 @@ export class VolumeIndexes {
   /** What each node owns or imports, the object index included. */
   get byNode(): IdLookup<string> {
     return this.nodes;
+  }
+
+  /** The users of each class but the default one, the trash included. */
+  get byClass(): IdLookup<string> {
+    return this.classes;
   }
 
   get byStickyHolder(): IdLookup<string> {
@@ -121,6 +138,7 @@ export class VolumeIndexes {
     if (node !== undefined) this.nodes.set(node, id, isMember);
     for (const holder of hold?.holders ?? []) if (holder.sticky) this.stickyHolders.set(holder.node, id, isMember);
     if (record.revoked) this.traits.set('revoked', id, isMember);
+    this.enterClasses(record, isMember);
     if (record.trashed !== undefined) return;
     if (isHidden(name)) {
       this.traits.set('hidden', id, isMember);
@@ -140,6 +158,13 @@ export class VolumeIndexes {
     for (const expired of record.expiredOwners ?? []) this.expiredOwners.set(expired, id, isMember);
     for (const [key, value] of Object.entries(labels)) this.enterLabel(key, value, id, isMember);
     if (importer === null) this.sum(record, isMember ? 1 : -1);
+  }
+
+  private enterClasses(record: VolumeRecord, isMember: boolean): void {
+    const { id, name, move } = record;
+    for (const each of classesInUse(record)) if (each !== DEFAULT_CLASS) this.classes.set(each, id, isMember);
+    if (move?.state === 'running') this.traits.set('moving', id, isMember);
+    if (isMoveSnapshot(name)) this.traits.set('moveSnapshot', id, isMember);
   }
 
   private enterPadded({ id, name, labels }: VolumeRecord, isMember: boolean): void {

@@ -14,6 +14,8 @@ import {
   volumeIdIn,
   wasEnabled,
 } from '../../base/index.ts';
+import { inheritClass } from '../classes/classes.ts';
+import { givenClass } from '../classes/records.ts';
 import { command } from '../command.ts';
 import { retireMap } from '../gc/removals.ts';
 import { scopeOfClone, scopeOfNewVolume, scopeOfSnapshot } from '../gc/scopes.ts';
@@ -74,9 +76,10 @@ export const volumeCommands = {
       createdAt: time,
       /** From level 8. */
       manyWriters: volumeRecord.shape.manyWriters,
+      class: givenClass,
     },
     volumeRecord,
-    (state, { name, sizeBytes, blockSizeBytes, labels, importer, createdAt, manyWriters }) => {
+    (state, { name, sizeBytes, blockSizeBytes, labels, importer, createdAt, manyWriters, class: given }) => {
       checkBlockSize(blockSizeBytes);
       checkSize(sizeBytes, blockSizeBytes);
       checkVolumeLabels(state.level, labels);
@@ -94,6 +97,7 @@ export const volumeCommands = {
         importer: importer?.node ?? null,
         labels: sortedLabels(labels),
         createdAt,
+        class: inheritClass(state, given, null),
         ...scopeOfNewVolume(state),
         ...markOfNewVolume(state.level, labels),
         ...(manyWriters && { manyWriters }),
@@ -109,7 +113,7 @@ export const volumeCommands = {
 
   /** A null `sizeBytes` means the size of the snapshot. */
   clone: command(
-    { snapshotId: volumeId, name, sizeBytes: size.nullable(), createdAt: time },
+    { snapshotId: volumeId, name, sizeBytes: size.nullable(), createdAt: time, class: givenClass },
     volumeRecord,
     (state, command) => {
       const { snapshotId, name, createdAt } = command;
@@ -144,6 +148,7 @@ export const volumeCommands = {
         importer: null,
         labels: inheritedLabels(state, record),
         createdAt,
+        class: inheritClass(state, command.class, record),
         ...inheritedLineage(state, record),
         ...scopeOfClone(state, record),
         ...inheritedMark(state.level, record, originOf(state, record)),
@@ -190,6 +195,7 @@ export const volumeCommands = {
         importer: record.importer,
         labels: inheritedLabels(state, record),
         createdAt,
+        class: inheritClass(state, undefined, record),
         ...inheritedLineage(state, record),
         ...scopeOfSnapshot(record),
         ...inheritedMark(state.level, record),
@@ -280,6 +286,8 @@ export const volumeCommands = {
         disconnected: { count: (disconnected?.count ?? 0) + 1, client: null },
         reverted: { snapshotId, epoch: next, logId: state.takeVolumeId() },
         ...countReset(state.level, record),
+        // The hidden snapshot lacks the data that the volume has now.
+        ...(record.move?.state === 'running' && { move: { ...record.move, snapshotId: null, run: null } }),
       };
       retireMap(state, record);
       return state.putVolume({ record: reverted, acquired: null });
@@ -322,11 +330,10 @@ type NewVolume = Pick<
   VolumeRecord,
   'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
 > &
-  Pick<VolumeRecord, 'manyWriters'> &
-  Lineage;
+  Pick<VolumeRecord, 'manyWriters'> & { readonly class: string | undefined } & Lineage; // It is required, so that no command forgets `inheritClass`.
 type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds' | 'gcScope' | 'neverHadAccount'>;
 
-export function addVolume(state: State, volume: NewVolume): VolumeRecord {
+export function addVolume(state: State, { class: className, ...volume }: NewVolume): VolumeRecord {
   const record = {
     id: state.takeVolumeId(),
     owner: null,
@@ -339,16 +346,23 @@ export function addVolume(state: State, volume: NewVolume): VolumeRecord {
     fenced: [],
     zeroFromBytes: null,
     ...volume,
+    ...(className !== undefined && { class: className }),
   };
   return state.putVolume({ record, acquired: null });
 }
 
+type SnapshotFields = Pick<VolumeRecord, 'id' | 'epoch' | 'name' | 'createdAt'> & { readonly generation: Generation };
+
 /** Checks all preconditions of the `snapshot` command, and returns the volume. */
-export function checkSnapshot(
-  state: State,
-  command: Pick<VolumeRecord, 'id' | 'epoch' | 'name' | 'createdAt'> & { readonly generation: Generation },
-) {
-  const { name, createdAt, generation } = command;
+export function checkSnapshot(state: State, command: SnapshotFields) {
+  const volume = checkSnapshotPoint(state, command);
+  checkNew(state, command.name);
+  return volume;
+}
+
+/** Like `checkSnapshot`, for any name. */
+export function checkSnapshotPoint(state: State, command: SnapshotFields) {
+  const { createdAt, generation } = command;
   const volume = ownedVolume(state, command.id, command.epoch);
   const { record } = volume;
   refuseObjectIndex(record);
@@ -364,7 +378,6 @@ export function checkSnapshot(
     );
   }
   checkTime(createdAt);
-  checkNew(state, name);
   return volume;
 }
 

@@ -6,6 +6,7 @@
 import { ArchipelagoError, type Clock, CoalescedRuns, type Log, pause, retryUntil } from '../../base/index.ts';
 import type { HistoryRequest, HistoryResponse } from '../../cluster/history-messages.ts';
 import type { AppliedCommand, Command, Registry } from '../../registry/index.ts';
+import { CLASS_EVENTS } from './class-events.ts';
 import { CLUSTER_EVENTS, describeElection, describeVoters } from './cluster-events.ts';
 import { type Describer, type Describers, type Description, fieldsOf } from './description.ts';
 import { HEALTH_EVENTS } from './health-events.ts';
@@ -26,6 +27,7 @@ const DESCRIBERS: Describers = {
   ...HEALTH_EVENTS,
   ...SITE_EVENTS,
   ...STANDBY_EVENTS,
+  ...CLASS_EVENTS,
 };
 /** Each history keeps `capacity` events. A page is small enough to be encoded in about a millisecond. */
 const LIMITS = { capacity: 10_000, pageEvents: 500 };

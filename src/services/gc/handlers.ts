@@ -46,19 +46,9 @@ export function gcHandlers(
 ) {
   const { registry, clock } = cluster;
   return {
-    async collect({ query }, { signal }) {
-      if (registry.awaitsAdoption) throw rewordError(gcSuspendedError().toBody());
-      if (query.now && registry.table() !== null) await releaseDeleted(cluster, files, signal);
-      const cycle = await cluster.propose({ type: 'requestCollection' });
-      // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.
-      await retryUntil({ clock, timeoutMs: START_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
-        if (registry.collection().cycle >= cycle) return true;
-        const { leader } = raft.status();
-        if (leader !== null) await cluster.tryNode(leader, 'collectNow', {});
-        return false;
-      });
-      return { cycle };
-    },
+    collect: async ({ query }, { signal }) => ({
+      cycle: await startCycle(cluster, { raft, files }, query.now, signal),
+    }),
     collectionStatus: () => gcStatus(cluster, raft),
     async adopt({ body: { dryRun, acceptLoss } }, { signal }) {
       await cluster.barrier();
@@ -69,6 +59,27 @@ export function gcHandlers(
     },
     unprotectRecovered: (_, { signal }) => unprotectRecovered(cluster, signal),
   } satisfies Partial<AdminHandlers>;
+}
+
+/** Starts a full scan, and returns its number. With `isNow`, it includes the data of deleted objects. */
+export async function startCycle(
+  cluster: ClusterAccess,
+  { raft, files }: Pick<GcHandlerOptions, 'raft' | 'files'>,
+  isNow: boolean,
+  signal: AbortSignal,
+): Promise<number> {
+  const { registry, clock } = cluster;
+  if (registry.awaitsAdoption) throw rewordError(gcSuspendedError().toBody());
+  if (isNow && registry.table() !== null) await releaseDeleted(cluster, files, signal);
+  const cycle = await cluster.propose({ type: 'requestCollection' });
+  // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.
+  await retryUntil({ clock, timeoutMs: START_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
+    if (registry.collection().cycle >= cycle) return true;
+    const { leader } = raft.status();
+    if (leader !== null) await cluster.tryNode(leader, 'collectNow', {});
+    return false;
+  });
+  return cycle;
 }
 
 /** Makes the data of deleted objects collectable. The wait ends early without a quorum, or if the client has left. */

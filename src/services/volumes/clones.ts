@@ -14,6 +14,7 @@ import type { DiskRequest, LayoutRequest, ObjectDisk } from '../../cluster/objec
 import { formatByName } from '../../images/formats.ts';
 import type { IndexCaller, ObjectKey } from '../../objects/index.ts';
 import { refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import { requestedClass } from '../classes/requested.ts';
 import { authorizeOpenBucket } from './bucket-access.ts';
 import { damageWarnings } from './damage-warnings.ts';
 import type { ExportSnapshots } from './export-snapshots.ts';
@@ -90,7 +91,8 @@ function refuseTakenName({ registry }: ClusterAccess, name: string): void {
 async function cloneSnapshot(cluster: ClusterAccess, snapshot: VolumeRecord, body: CloneBody): Promise<VolumeRecord> {
   refuseDoubtful(snapshot);
   const { name, size = null, account, labels: requested = {} } = body;
-  const fields = { snapshotId: snapshot.id, name, sizeBytes: size, createdAt: cluster.now() };
+  const given = body.class === undefined ? {} : await requestedClass(cluster, body.class);
+  const fields = { snapshotId: snapshot.id, name, sizeBytes: size, createdAt: cluster.now(), ...given };
   if (Object.keys(requested).length > 0) {
     const labels = { ...requested, ...(account !== undefined && { [ACCOUNT_LABEL]: account }) };
     return cluster.propose({ type: 'cloneLabelled', ...fields, labels });
@@ -160,6 +162,7 @@ async function cloneObject(
     await cluster.barrier();
     authorizeOpenBucket(registry, principal, key, 'clone from');
   }
+  const given = await requestedClass(cluster, request.class);
   job.commit();
   const fields = {
     generation: disk.generation,
@@ -171,6 +174,7 @@ async function cloneObject(
     account: account ?? '',
     image: file,
     createdAt,
+    ...given,
   };
   const record = await cluster.propose(
     Object.keys(labels).length > 0

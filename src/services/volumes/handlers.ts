@@ -9,6 +9,7 @@ import { confirmRevocation, type RevocationOptions } from '../../cluster/revocat
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
+import { requestedClass } from '../classes/requested.ts';
 import { acceptanceWarnings, acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { describeClients, disconnectClients, settleClientNodes } from './clients.ts';
@@ -45,7 +46,9 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
         requireWriterSetting(registry.level, true);
       }
       await checkLabelChanges(cluster, name, labels);
-      return createIfMissing(cluster, spec, query, () => createVolume(cluster, { ...body, labels }, null));
+      return createIfMissing(cluster, { ...spec, class: body.class }, query, () =>
+        createVolume(cluster, { ...body, labels }, null),
+      );
     },
     async volumeInfo({ name, query }) {
       const record = await cluster.find(name);
@@ -103,7 +106,7 @@ export function volumeHandlers(cluster: ClusterAccess, options: RevocationOption
   } satisfies Partial<AdminHandlers>;
 }
 
-export function createVolume(
+export async function createVolume(
   cluster: ClusterAccess,
   {
     name,
@@ -111,6 +114,7 @@ export function createVolume(
     blockSize: blockSizeBytes = DEFAULT_BLOCK_BYTES,
     labels = {},
     writers,
+    class: className,
   }: Input<'createVolume'>['body'],
   importer: Extract<Command, { type: 'create' }>['importer'],
 ): Promise<VolumeRecord> {
@@ -124,6 +128,7 @@ export function createVolume(
     importer,
     createdAt,
     ...(writers === 'many' && { manyWriters: true }),
+    ...(className !== undefined && (await requestedClass(cluster, className))),
   });
 }
 

@@ -7,7 +7,7 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { WriterSetting } from '../../api/volumes/volumes.ts';
 import { ACCOUNT_LABEL, ArchipelagoError } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
-import type { Registry, VolumeRecord } from '../../registry/index.ts';
+import { classOf, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { viewVolume } from './lists.ts';
 import { checkNewName } from './new-names.ts';
 import { giveName } from './reserved-names.ts';
@@ -30,6 +30,7 @@ export interface VolumeSpec {
   /** Null for no account. */
   readonly account?: string | null | undefined;
   readonly writers?: WriterSetting | undefined;
+  readonly class?: string | undefined;
   /** The volume may have further labels. */
   readonly labels?: Readonly<Record<string, string>> | undefined;
 }
@@ -88,7 +89,9 @@ function describeMismatch(registry: Registry, existing: VolumeRecord, spec: Volu
   return describeOtherSetting(existing, spec);
 }
 
-function describeOtherSetting(existing: VolumeRecord, { account, writers, labels = {} }: VolumeSpec): string | null {
+function describeOtherSetting(existing: VolumeRecord, spec: VolumeSpec): string | null {
+  const { account, writers, labels = {} } = spec;
+  if (spec.class !== undefined && spec.class !== classOf(existing)) return `it has the class '${classOf(existing)}'`;
   if (writers !== undefined && writers !== (existing.manyWriters ? 'many' : 'one'))
     return `it allows ${existing.manyWriters ? 'many writers' : 'one writer'}`;
   const present = existing.labels[ACCOUNT_LABEL] || null;

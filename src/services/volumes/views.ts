@@ -1,8 +1,8 @@
 /** Converts registry records and node statistics to the volume views of the admin API. */
 
-import type { HoldView, VolumeView } from '../../api/admin.ts';
+import type { HoldView, MoveView, VolumeView } from '../../api/admin.ts';
 import { assert, type VolumeId } from '../../base/index.ts';
-import type { Registry, VolumeRecord } from '../../registry/index.ts';
+import type { Move, Registry, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeStats } from '../../volume/index.ts';
 
 /** The block count of a volume for which the store or the owner did not respond in time. */
@@ -64,9 +64,17 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
     labels: { ...record.labels },
     ...(record.protected && { protected: true }),
     ...(record.manyWriters && { manyWriters: true }),
+    ...(record.class !== undefined && { class: record.class }),
+    ...(record.move && record.move.state !== 'done' && { move: moveView(record.move) }),
     ...(record.replaced && { replaced: record.replaced }),
     ...(reported?.unresponsiveNodes && { unresponsiveNodes: reported.unresponsiveNodes }),
   };
+}
+
+export function moveView({ id, state, inherited, bytesPerSecond, startedAt, progress, report }: Move): MoveView {
+  const result = report && { ...report, staying: [...report.staying] };
+  const settings = { id: String(id), state, inherited, bytesPerSecond, startedAt };
+  return { ...settings, progress: state === 'done' ? null : progress, report: result };
 }
 
 export function holdView({ hold, fenced }: VolumeRecord): HoldView {

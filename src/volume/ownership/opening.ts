@@ -1,8 +1,8 @@
 /** Opens a volume's map after an acquisition or a handover, and closes it when the ownership ends. */
-import { ArchipelagoError, assert, type Epoch, type Log } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Generation, type Log } from '../../base/index.ts';
 import { OpenMap } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
-import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
+import { type CommandValues, classOfGeneration, type VolumeRecord } from '../../registry/index.ts';
 import type { HandOverState, VolumeContext } from '../context.ts';
 import type { ServedVolume } from '../serving/served-volume.ts';
 import { openOwnedLog } from './owned-log.ts';
@@ -23,7 +23,8 @@ export async function openMap(
   const record = recordNow();
   const handedOver = 'prepared' in beginning ? beginning.prepared : null;
   const beganMs = context.clock.nowMs();
-  const takeover = await context.blockStore.takeOver(logOf(record), epoch, clean);
+  const classOf = (generation: Generation) => classOfGeneration(recordNow(), generation);
+  const takeover = await context.blockStore.takeOver(logOf(record), epoch, clean, classOf);
   handedOver?.adoptInto(takeover.store);
   let map: OpenMap | null = null;
   try {

@@ -1,6 +1,6 @@
 /** The owner's part of a snapshot. */
 import { ArchipelagoError, type Epoch, type Generation, supports, type VolumeId } from '../../base/index.ts';
-import type { ScheduleRun, VolumeRecord } from '../../registry/index.ts';
+import { isMoveSnapshot, type ScheduleRun, type VolumeRecord } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import { mapOf, ownFor } from '../operations.ts';
 import type { ServedLog } from '../serving/served-log.ts';
@@ -66,8 +66,8 @@ function snapshotFenced(
       await point.durable;
       finishSnapshotPoint(context, served, point.closed);
       const createdAt = new Date(context.clock.wallMs()).toISOString();
-      return await context.registry.propose<'snapshot' | 'scheduledSnapshot' | 'exportSnapshot'>({
-        ...selectCommand(run, exporter),
+      return await context.registry.propose<'snapshot' | 'scheduledSnapshot' | 'exportSnapshot' | 'moveSnapshot'>({
+        ...selectCommand(name, run, exporter),
         id,
         epoch,
         generation,
@@ -84,7 +84,8 @@ function snapshotFenced(
   });
 }
 
-function selectCommand(run?: ScheduleRun, exporter?: string) {
+function selectCommand(name: string, run?: ScheduleRun, exporter?: string) {
+  if (isMoveSnapshot(name)) return { type: 'moveSnapshot' } as const;
   if (run !== undefined) return { type: 'scheduledSnapshot', run } as const;
   if (exporter !== undefined) return { type: 'exportSnapshot', exporter } as const;
   return { type: 'snapshot' } as const;

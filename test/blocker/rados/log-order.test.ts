@@ -58,7 +58,7 @@ it('an owner creates no segment that it could not list, because a takeover would
     ID,
     epochOf(1),
     { listed: [], segments: [] } as never,
-    null,
+    { cache: null } as never,
     () => undefined,
   );
   await expect(done((waiter) => store.appendJournal(1, 0, Uint8Array.of(1), waiter))).rejects.toThrow('listing');

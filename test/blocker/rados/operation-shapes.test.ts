@@ -1,7 +1,17 @@
 /** What the driver passes to librados. `e2e/rados/ceph-20` has the pool that loses data with other shapes. */
 import { expect, it, vi } from 'vitest';
 import { Prng, silentLog } from '../../../src/base/index.ts';
-import { CUT, type Extents, GUARD, REMOVE, WRITE, WRITE_FULL, ZERO } from '../../../src/blocker/rados/binding.ts';
+import {
+  BLOCK,
+  CUT,
+  type Extents,
+  GUARD,
+  REMOVE,
+  WRITE,
+  WRITE_FULL,
+  ZERO,
+} from '../../../src/blocker/rados/binding.ts';
+import { RadosClasses } from '../../../src/blocker/rados/classes.ts';
 import { RadosClient } from '../../../src/blocker/rados/client.ts';
 import { restoreBlock, writeBlock } from '../../../src/blocker/rados/objects.ts';
 import { RadosVolumeStore } from '../../../src/blocker/rados/volume-store.ts';
@@ -49,10 +59,13 @@ async function connect() {
         completed(1);
       });
   };
-  Object.assign(binding, { open, mutate, connect: (_: null, slot: number) => complete(slot), takeText: () => '' });
+  const succeed = (_: null, slot: number) => complete(slot);
+  Object.assign(binding, { open, mutate, connect: succeed, openPool: succeed, takeText: () => '' });
   const client = await RadosClient.connect({} as never, systemClock, silentLog);
   const log = { epoch: null, header: null, listed: [1], segments: [{ number: 1, bytes: new Uint8Array(100) }] };
-  const volume = new RadosVolumeStore(client, volumeId(1), epochOf(1), log, null, () => undefined);
+  const { placement } = new RadosClasses(client, { hasClasses: false } as never, {} as never);
+  const objects = { placement, classOf: () => 'default', cache: null };
+  const volume = new RadosVolumeStore(client, volumeId(1), epochOf(1), log, objects, () => undefined);
   const object = volume.object(generationOf(1), 0);
   const write = (offset: number, bytes: Uint8Array) => done((waiter) => object.write(offset, bytes, waiter));
   return { ceph, client, volume, object, write };
@@ -99,8 +112,8 @@ it('creates ranges that share a page in one operation, with zeros between them',
 it('writes and restores a block with holes', async () => {
   const { ceph, client, object } = await connect();
   const block = pattern(1, SIZE).fill(0, PAGE - 100, 3 * PAGE + 100);
-  await writeBlock(client, generationOf(1), 0, pattern(2, SIZE));
-  await restoreBlock(client, object, block);
+  await writeBlock(client, BLOCK, object, pattern(2, SIZE));
+  await restoreBlock(client, BLOCK, object, block);
   expectBytes(ceph.content, block);
 });
 

@@ -7,6 +7,7 @@ import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
+import { checkedClass, classOption } from '../options/classes.ts';
 import { labelOption, parseLaterLabels } from '../options/labels.ts';
 import { blockSizeOption, parseBlockSize, parseSize, parseSourceSize, sizeField } from '../options/sizes.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
@@ -32,6 +33,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
     allowBacking?: string;
     progress?: 'json';
     blockSize?: string;
+    class?: string;
     size?: string;
     sourceSize?: string;
     label?: string[];
@@ -54,6 +56,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
         'allow backing and data files in this directory; without it, an image that refers to other files is rejected',
       ),
       blockSizeOption(),
+      classOption('default'),
       new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
       new Option(
         '--source-size <size>',
@@ -86,6 +89,7 @@ function addImportCommand(volume: Command, session: CliSession): void {
         ...sizeField('sourceSize', options.sourceSize, parseSourceSize),
         labels: parseLaterLabels(options),
         force: options.force,
+        class: checkedClass(options.class),
       };
       const { importVolume } = await import('./import.ts');
       const created = await importVolume(request, {

@@ -26,6 +26,7 @@ export interface ImportRequest extends ImageRequest {
   name: string;
   force?: boolean | undefined;
   blockSize?: number;
+  class?: string | undefined;
   /** A volume size larger than the source; the remainder reads as zeros. */
   size?: number;
   /** The exact length of the source. A pipe whose writer has failed ends like a complete one. It excludes `size`. */
@@ -59,7 +60,8 @@ async function importFrom(
 ): Promise<VolumeView> {
   const { name, blockSize, labels, force } = request;
   const size = sizeOf(source, request);
-  const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize, force } });
+  const body = { name, size: size ?? PIPE_BYTES, blockSize, force, class: request.class };
+  const session = await client.open('beginImport', { body });
   const job = new TransferJob(client, clock, session);
   const own = `id:${session.value.id}`;
   try {

@@ -9,6 +9,7 @@ import { formatSize } from '../../../terminal/sizes.ts';
 import { appearance, visible } from '../../../terminal/text.ts';
 import { withJobProgress } from '../jobs.ts';
 import { addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
+import { checkedClass, classOption } from '../options/classes.ts';
 import { ensureLabels, labelOption, parseLabels, parseLaterLabels } from '../options/labels.ts';
 import { blockSizeOption, parseBlockSize, parseSize, sizeField, sizeOption } from '../options/sizes.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
@@ -19,6 +20,7 @@ import { cloneLine, volumeLine } from '../views.ts';
 const LOOKALIKE_TIMEOUT_MS = 1_000;
 
 interface CreateOptions {
+  class?: string;
   label?: string[];
   ifMissing?: true;
   force?: true;
@@ -47,6 +49,7 @@ function addCreateCommand(volume: Command, session: CliSession): void {
       options: [
         sizeOption().makeOptionMandatory(),
         blockSizeOption(),
+        classOption('default'),
         new Option('--writers <count>', 'how many clients may write (default: one)').choices(WRITER_SETTINGS),
         labelOption(),
         accountOption(),
@@ -56,6 +59,7 @@ function addCreateCommand(volume: Command, session: CliSession): void {
       examples: [
         'volume create disk1 --size 10G',
         'volume create db --size 1.5T --label tier=gold --label team=web',
+        'volume create archive --size 10T --class cold',
         'volume create ocfs2 --size 100G --writers many',
         'volume create scratch --size 512M --block-size 64K --json',
       ],
@@ -69,6 +73,7 @@ function addCreateCommand(volume: Command, session: CliSession): void {
           force: options.force,
           account: options.account,
           writers: options.writers,
+          class: checkedClass(options.class),
         };
         const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
         if (!asJson) await warnOfLookalike(created.name, await client());
@@ -99,6 +104,7 @@ function addCloneCommand(volume: Command, session: CliSession): void {
       'account of its source.',
     options: [
       sizeOption(),
+      classOption("the source's"),
       new Option('--volume', 'the source is a volume; the clone is crash-consistent, and no snapshot remains'),
       new Option(
         '--format <format>',
@@ -143,7 +149,12 @@ function createClone(call: CommandContext<CloneOptions>): Promise<CloneView> {
   const { format, account, ifMissing } = options;
   const file = options.volume ? undefined : objectPathIn(args[0]!);
   const query = { ifMissing };
-  const body = { name: checkedName(args[1]!), ...sizeField('size', options.size, parseSize), force: options.force };
+  const body = {
+    name: checkedName(args[1]!),
+    ...sizeField('size', options.size, parseSize),
+    force: options.force,
+    class: checkedClass(options.class),
+  };
   if (file !== undefined) {
     const cloning = api('cloneFile', {
       query,

@@ -1,0 +1,122 @@
+/**
+ * Removes a storage class.
+ *
+ * Invariant: the store drops a class only if its pool was empty while the class was closed in both the registry and the
+ * store. No volume can then write to it, and an upload or a move that does so fails; see `Placement.confirmOpen`.
+ */
+import type { Output } from '../../api/admin.ts';
+import { ArchipelagoError, DEFAULT_CLASS, pause, plural } from '../../base/index.ts';
+import { unknownClass } from '../../blocker/index.ts';
+import type { ClusterAccess } from '../../cluster/cluster-access.ts';
+import type { DataMethods } from '../../cluster/protocol.ts';
+import { refuseUsedClass } from '../../registry/index.ts';
+import type { Caller } from '../../rpc/index.ts';
+import { refuseAbandoned } from '../volumes/volume-change.ts';
+
+const MAX_COUNTED = 10_000;
+const GC_POLL_MS = 100;
+
+export interface ClassRemovalOptions {
+  readonly request: Caller<DataMethods>;
+  /** Starts a full GC cycle that includes the deleted objects, and resolves to its number. */
+  readonly collect: (signal: AbortSignal) => Promise<number>;
+}
+
+interface Removal {
+  readonly name: string;
+  readonly acceptLoss: boolean;
+  readonly signal: AbortSignal;
+}
+
+export async function removeClass(
+  cluster: ClusterAccess,
+  options: ClassRemovalOptions,
+  removal: Removal,
+): Promise<Output<'removeClass'>> {
+  const { registry } = cluster;
+  const { request } = options;
+  const { name, signal } = removal;
+  if (name === DEFAULT_CLASS) throw new ArchipelagoError('conflict', `the class '${name}' cannot be removed`);
+  await cluster.barrier();
+  const entry = (await request('storeClasses', {}))?.find((each) => each.name === name);
+  const record = registry.classes.get(name);
+  if (entry === undefined && record === undefined) throw unknownClass(name);
+  // The registry may lack volumes of the class.
+  if (registry.awaitsAdoption)
+    throw new ArchipelagoError('conflict', 'no class can be removed between a recovery and its adoption', {
+      hint: 'run `archipelago gc adopt` first',
+    });
+  refuseUsedClass(
+    name,
+    registry.indexes.byClass.ids(name).flatMap((id) => registry.recordById(id) ?? []),
+  );
+  if (entry === undefined && !record?.isClosed && !removal.acceptLoss) throw notListed(name);
+  // The class stays open during the long part, so an interruption there changes nothing.
+  if (entry !== undefined && (await count(options, removal)) > 0) {
+    await collectGarbage(cluster, options, signal);
+    refuseData(name, await count(options, removal));
+  }
+  refuseAbandoned(signal);
+  await cluster.propose({ type: 'closeClass', name });
+  const closedAt = entry === undefined ? null : await request('closeClass', { name });
+  if (closedAt !== null) await dropFromStore(cluster, options, removal, closedAt);
+  await cluster.propose({ type: 'removeClass', name });
+  return { name, pool: (entry ?? record)!.pool };
+}
+
+async function dropFromStore(cluster: ClusterAccess, options: ClassRemovalOptions, removal: Removal, closedAt: number) {
+  const { request } = options;
+  const { name } = removal;
+  try {
+    // A concurrent command may have opened the class in the registry, before the store has closed it.
+    await cluster.propose({ type: 'closeClass', name });
+    refuseData(name, await count(options, removal));
+  } catch (error) {
+    await request('reopenClass', { name });
+    const { isClosed: _, ...record } = cluster.registry.classes.get(name) ?? { isClosed: true };
+    if ('pool' in record) await cluster.propose({ type: 'addClass', ...record });
+    throw error;
+  }
+  await request('removeClass', { name, closedAt });
+}
+
+/** A lost pool counts as empty only if the operator accepts that. It may merely have been renamed. */
+async function count({ request }: ClassRemovalOptions, { name, acceptLoss }: Removal): Promise<number> {
+  const objects = await request('countClassObjects', { name, limit: MAX_COUNTED });
+  if (objects !== null || acceptLoss) return objects ?? 0;
+  throw new ArchipelagoError('conflict', `the pool of the class '${name}' is gone, and may have had data in use`, {
+    hint: 'give a renamed pool its name back; for a deleted one, repeat the command with --i-accept-loss',
+  });
+}
+
+async function collectGarbage(
+  { registry, clock }: ClusterAccess,
+  { collect }: ClassRemovalOptions,
+  signal: AbortSignal,
+) {
+  const cycle = await collect(signal);
+  for (; (registry.collection().last?.cycle ?? 0) < cycle; await pause(clock, GC_POLL_MS, signal))
+    refuseAbandoned(signal);
+  const error = registry.collection().last?.error;
+  if (error) throw ArchipelagoError.fromBody({ ...error, message: `garbage collection has failed: ${error.message}` });
+}
+
+function refuseData(name: string, objects: number): void {
+  if (objects === 0) return;
+  const amount = `${objects === MAX_COUNTED ? 'at least ' : ''}${plural(objects, 'block')}`;
+  throw new ArchipelagoError('in-use', `the class '${name}' still has ${amount} of data, so its pool must stay`, {
+    hint:
+      'clones and their snapshots, also in the trash, may have inherited it: run `archipelago volume move` with ' +
+      '--inherited; stored objects, with their versions and their trash, must be deleted or copied to another class',
+  });
+}
+
+function notListed(name: string): ArchipelagoError {
+  return new ArchipelagoError(
+    'conflict',
+    `the store does not list the class '${name}', so its data cannot be counted`,
+    {
+      hint: 'run `archipelago class create` with its pool first, or repeat the command with --i-accept-loss',
+    },
+  );
+}
