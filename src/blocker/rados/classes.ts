@@ -7,15 +7,11 @@ import {
   decodeClassList,
   encodeClassList,
   withClass,
-  withClosed,
-  withoutClass,
-  withReopened,
 } from '../classes/class-list.ts';
-import { announceMove, beginRun } from '../classes/mover.ts';
 import { Placement } from '../classes/placement.ts';
-import { type PoolDriver, unlessLost } from '../classes/pool.ts';
+import type { PoolDriver } from '../classes/pool.ts';
+import { PooledClasses } from '../classes/pooled-classes.ts';
 import type { StoreClasses } from '../classes/store-classes.ts';
-import type { ObjectName } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
 import { requireClassAccess } from './access.ts';
 import {
@@ -42,7 +38,7 @@ const REFRESH_MS = 5000;
 
 type Options = RadosConnection & { readonly clock: Clock };
 
-export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
+export class RadosClasses extends PooledClasses<ClassPool> implements StoreClasses, PoolDriver<ClassPool> {
   readonly defaultPool: ClassPool;
   readonly placement: Placement<ClassPool>;
   private readonly client: RadosClient;
@@ -57,6 +53,7 @@ export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
 
   /** Without classes, `superblocks` must have verified the blocks pool. */
   constructor(client: RadosClient, superblocks: Superblocks, options: Options) {
+    super();
     this.client = client;
     this.superblocks = superblocks;
     this.options = options;
@@ -67,10 +64,6 @@ export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
       client.separateBlocksPool();
       this.refreshLater();
     });
-  }
-
-  get isInUse(): boolean {
-    return this.placement.hasClasses;
   }
 
   /** Reads the list if the superblock, as it was last read, announces one. */
@@ -102,11 +95,6 @@ export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
     throw radosError(result, 'writing the list of classes');
   }
 
-  async list(): Promise<readonly ClassEntry[]> {
-    await this.placement.refresh();
-    return this.placement.list.classes;
-  }
-
   async checkPool(definition: ClassDefinition): Promise<void> {
     await this.openCandidate(definition);
   }
@@ -129,15 +117,6 @@ export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
     await placement.change((list) => withClass(list, definition));
   }
 
-  async close(className: string): Promise<number | null> {
-    if (!(await this.list()).some(({ name }) => name === className)) return null;
-    return (await this.placement.change((list) => withClosed(list, className))).revision;
-  }
-
-  async reopen(className: string): Promise<void> {
-    await this.placement.change((list) => withReopened(list, className));
-  }
-
   async countObjects(className: string, limit: number): Promise<number> {
     await this.placement.refresh();
     const pool = await this.placement.poolOf(className);
@@ -147,19 +126,8 @@ export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
     return count;
   }
 
-  async remove(className: string, closedAt: number): Promise<void> {
-    const pool = await this.placement.poolOf(className);
-    await this.placement.change((list) => withoutClass(list, className, closedAt));
-    await unlessLost(pool.use(() => this.superblocks.removeClass(pool)));
-  }
-
-  expect(generation: Generation, className: string): void {
-    this.placement.expect(generation, className);
-  }
-
-  async locate(name: ObjectName) {
-    const copy = await this.placement.findIfAny(name);
-    return copy && { className: copy.pool.className, sizeBytes: copy.sizeBytes };
+  protected releasePool(pool: ClassPool): Promise<void> {
+    return pool.use(() => this.superblocks.removeClass(pool));
   }
 
   async spaceOf(className: string): Promise<PoolSpace> {
@@ -177,15 +145,11 @@ export class RadosClasses implements StoreClasses, PoolDriver<ClassPool> {
       : this.gateOf(DEFAULT_CLASS);
   }
 
-  async beginMove(className: string, run: Generation) {
+  override async beginMove(className: string, run: Generation) {
     await this.placement.refresh();
     const target = await this.placement.poolOf(className);
     if (target !== this.defaultPool) await target.use(() => this.refuseShared(target));
-    return beginRun(this.placement, className, run);
-  }
-
-  endMove(): Promise<void> {
-    return announceMove(this.placement);
+    return super.beginMove(className, run);
   }
 
   async stop(): Promise<void> {

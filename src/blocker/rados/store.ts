@@ -218,10 +218,7 @@ class RadosStore implements NodeStore {
     const write = () => pool.use(() => writeBlock(this.client, pool.kind, name, bytes));
     const undo = () => removeNames(this.client, async () => pool.kind, [name]);
     await this.classes.gateOf(className).write(bytes.byteLength, write, undo);
-    await this.placement.confirmOpen(pool).catch(async (error: unknown) => {
-      await undo();
-      throw error;
-    });
+    await this.classes.confirmUpload(pool, undo);
   }
 
   async readPage(generation: Generation, sequence: number): Promise<Uint8Array> {
