@@ -19,7 +19,7 @@ export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore, clusterOfFileStore, unlockFileStore } from './file/superblock.ts';
 export { countsWarnings } from './file/sync/ext4-warnings.ts';
 export { requireSyncPrograms } from './file/system/syncfs-command.ts';
-export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';
+export { MemoryContent, type MemoryStoreOptions, openMemoryStore } from './memory.ts';
 export { ObjectNames } from './object-names.ts';
 export { type CephVersions, type PoolReport, RadosInspector } from './rados/inspect.ts';
 export { CURRENT_LIBRADOS, readsAes256k } from './rados/key-types.ts';

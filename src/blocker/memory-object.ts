@@ -3,6 +3,8 @@
 const CHUNK_BYTES = 65_536;
 
 export class SparseBytes {
+  /** The end of the furthest write. */
+  length = 0;
   private readonly chunks: (Uint8Array | undefined)[] = [];
 
   /** The memory that the chunks occupy. */
@@ -28,6 +30,7 @@ export class SparseBytes {
   write(offset: number, data: Uint8Array): number {
     let at = 0;
     let grown = 0;
+    if (data.byteLength > 0) this.length = Math.max(this.length, offset + data.byteLength);
     while (at < data.byteLength) {
       const within = (offset + at) % CHUNK_BYTES;
       const length = Math.min(CHUNK_BYTES - within, data.byteLength - at);

@@ -3,15 +3,30 @@
  * each object carries the epoch of the last owner that created or fenced it, and a mutation under a lower epoch is
  * refused. This allows simulating a paused owner.
  */
-import { type ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
+import {
+  type ArchipelagoError,
+  assert,
+  type Clock,
+  DEFAULT_CLASS,
+  EMPTY,
+  type Epoch,
+  type Generation,
+  type VolumeId,
+} from '../base/index.ts';
 import { batches } from './batches.ts';
+import type { ClassList } from './classes/class-list.ts';
+import { PlacedObjects } from './classes/placed-object.ts';
+import { poolLost, unlessLost } from './classes/pool.ts';
+import { restoreCopies } from './classes/restore.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './errors.ts';
 import { backupPartsInMemory } from './memory-backup-parts.ts';
-import { SparseBytes } from './memory-object.ts';
+import { MemoryClasses, type MemoryClassPool } from './memory-classes.ts';
+import { type ByGeneration, MemoryPool, NO_OWNER, removeName, type StoredObject } from './memory-pool.ts';
 import { type LogWithSlots, MemorySlots, readSlots } from './memory-slots.ts';
 import { createThenWrite, readEachRange } from './ranges.ts';
 import type {
   BlockObject,
+  ClassOf,
   CollectedKind,
   JournalSegment,
   NodeStore,
@@ -32,27 +47,22 @@ export interface MemoryStoreOptions {
   /**
    * If set, no operation completes synchronously: each one takes effect and completes when its `run` is called. The
    * simulator chooses the time and the order, possibly after the epoch was superseded. `run` must not be called from
-   * within `defer`.
+   * within `defer`. `pool` names the pool of an operation on block objects.
    */
-  readonly defer?: (run: () => void) => void;
+  readonly defer?: Defer;
+  /** Gives the store storage classes. A pool exists from the first use of its name; the default one is `blocks`. */
+  readonly hasClasses?: boolean;
+  /** With a clock, each class has an upload gate. */
+  readonly clock?: Clock;
+  /** Stores with the same content behave like the processes of one cluster. */
+  readonly content?: MemoryContent;
 }
+
+type Defer = (run: () => void, pool?: string) => void;
 
 export function openMemoryStore(options: MemoryStoreOptions = {}): NodeStore {
-  return new MemoryStore(options.defer ?? null);
+  return new MemoryStore(options);
 }
-
-/** Generations and indexes are safe integers, so doubles represent them exactly. Nested maps avoid string keys. */
-type ByGeneration<Value> = Map<number, Map<number, Value>>;
-
-interface StoredObject extends ObjectName {
-  bytes: SparseBytes;
-  /** The epoch of the last owner that created or fenced the object. It never decreases. */
-  epoch: number;
-  removed: boolean;
-}
-
-/** The epoch of an object that was not created by an owner. */
-const NO_OWNER = 0;
 
 interface StoredSegment {
   bytes: Uint8Array;
@@ -69,23 +79,44 @@ interface StoredLog extends LogWithSlots {
   readonly open: Set<MemoryVolumeStore>;
 }
 
-class MemoryStore implements NodeStore {
-  readonly kind = 'memory';
-  readonly defer: ((run: () => void) => void) | null;
-  readonly objects: ByGeneration<StoredObject> = new Map();
+/** Everything that a memory store holds. */
+export class MemoryContent {
+  readonly pools = new Map<string, MemoryPool>();
+  readonly defaultPool = this.pool('blocks');
   readonly pages: ByGeneration<Uint8Array> = new Map();
   readonly logs = new Map<VolumeId, StoredLog>();
-  private readonly statusRecords = new Map<string, Uint8Array>();
-  private lastIncarnation = 0;
+  readonly statusRecords = new Map<string, Uint8Array>();
   readonly backups = backupPartsInMemory();
-  usedBytes = 0;
+  incarnation = 0;
+  classList: ClassList | null = null;
 
-  constructor(defer: ((run: () => void) => void) | null) {
-    this.defer = defer;
+  pool(name: string): MemoryPool {
+    const pool = this.pools.get(name) ?? new MemoryPool(name);
+    this.pools.set(name, pool);
+    return pool;
+  }
+}
+
+class MemoryStore implements NodeStore {
+  readonly kind = 'memory';
+  readonly defer: Defer | null;
+  readonly content: MemoryContent;
+  readonly classes: MemoryClasses | undefined;
+  readonly pages: MemoryContent['pages'];
+  readonly logs: MemoryContent['logs'];
+  readonly backups: MemoryContent['backups'];
+
+  constructor({ defer, hasClasses, clock, content = new MemoryContent() }: MemoryStoreOptions) {
+    this.defer = defer ?? null;
+    this.content = content;
+    this.pages = content.pages;
+    this.logs = content.logs;
+    this.backups = content.backups;
+    this.classes = hasClasses ? new MemoryClasses(this, clock) : undefined;
   }
 
   /** Runs an operation immediately, or when the simulator schedules it. */
-  promise<Result>(operation: () => Result): Promise<Result> {
+  promise<Result>(operation: () => Result, pool?: MemoryPool): Promise<Result> {
     return new Promise((resolve, reject) => {
       const run = () => {
         try {
@@ -95,33 +126,33 @@ class MemoryStore implements NodeStore {
         }
       };
       if (this.defer === null) run();
-      else this.defer(run);
+      else this.defer(run, pool?.name);
     });
   }
 
   readStatusRecord(node: string): Promise<Uint8Array | null> {
-    return this.promise(() => this.statusRecords.get(node)?.slice() ?? null);
+    return this.promise(() => this.content.statusRecords.get(node)?.slice() ?? null);
   }
 
   writeStatusRecord(node: string, record: Uint8Array): Promise<void> {
-    return this.promise(() => void this.statusRecords.set(node, record.slice()));
+    return this.promise(() => void this.content.statusRecords.set(node, record.slice()));
   }
 
   removeStatusRecord(node: string): Promise<void> {
-    return this.promise(() => void this.statusRecords.delete(node));
+    return this.promise(() => void this.content.statusRecords.delete(node));
   }
 
   incarnation(): Promise<number> {
-    return this.promise(() => this.lastIncarnation);
+    return this.promise(() => this.content.incarnation);
   }
 
   beginIncarnation(incarnation: number): Promise<void> {
     return this.promise(() => {
-      this.lastIncarnation = incarnation;
+      this.content.incarnation = incarnation;
     });
   }
 
-  takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover> {
+  takeOver(volume: VolumeId, epoch: Epoch, clean: boolean, classOf: ClassOf = () => DEFAULT_CLASS): Promise<Takeover> {
     return this.promise(() => {
       let log = this.logs.get(volume);
       const from = log?.epoch ?? null;
@@ -140,7 +171,7 @@ class MemoryStore implements NodeStore {
       if (log.epoch > epoch) throw superseded(volume, epoch, log.epoch);
       log.epoch = epoch;
       const quiet = clean || log.open.size === 0;
-      const store = new MemoryVolumeStore(this, volume, epoch, log);
+      const store = new MemoryVolumeStore(this, volume, epoch, log, classOf);
       log.open.add(store);
       return { store, header: log.header?.slice() ?? null, segments: segmentsOf(log), from, quiet };
     });
@@ -154,24 +185,35 @@ class MemoryStore implements NodeStore {
   }
 
   immutableObject(generation: Generation, index: number): BlockObject {
-    return new MemoryHandle(this, null, generation, index);
+    return (
+      this.placedObjects(null, null)?.object(generation, index) ??
+      new MemoryHandle(this, null, this.content.defaultPool, generation, index)
+    );
   }
 
-  writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
+  /** Returns null in a store without classes. */
+  placedObjects(volume: MemoryVolumeStore | null, classOf: ClassOf | null): PlacedObjects<MemoryClassPool> | null {
+    if (this.classes === undefined) return null;
+    return new PlacedObjects(
+      this.classes.placement,
+      classOf,
+      ({ stored }, { generation, index }) => new MemoryHandle(this, volume, stored, generation, index),
+    );
+  }
+
+  writeBlock(generation: Generation, index: number, bytes: Uint8Array, className = DEFAULT_CLASS): Promise<void> {
+    if (this.classes !== undefined) return this.classes.writeBlock({ generation, index }, bytes, className);
+    const { defaultPool } = this.content;
     return this.promise(() => {
-      const created = this.createObject(generation, index, NO_OWNER);
+      const created = defaultPool.create(generation, index, NO_OWNER);
       if (created === null) throw objectExists(generation, index);
-      this.usedBytes += created.bytes.write(0, bytes);
+      defaultPool.write(created, 0, bytes);
     });
   }
 
-  restoreBlock({ generation, index }: ObjectName, bytes: Uint8Array): Promise<void> {
-    return this.promise(() => {
-      const stored = this.createObject(generation, index, NO_OWNER) ?? this.objects.get(generation)!.get(index)!;
-      this.usedBytes -= stored.bytes.allocatedBytes;
-      stored.bytes = new SparseBytes();
-      this.usedBytes += stored.bytes.write(0, bytes);
-    });
+  restoreBlock(name: ObjectName, bytes: Uint8Array): Promise<void> {
+    if (this.classes !== undefined) return restoreCopies(this.classes.placement, name, bytes);
+    return this.promise(() => this.content.defaultPool.restore(name, bytes));
   }
 
   readPage(generation: Generation, sequence: number): Promise<Uint8Array> {
@@ -199,11 +241,21 @@ class MemoryStore implements NodeStore {
   }
 
   async *list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]> {
-    // Iterating a Map during changes still visits every entry that remains in it.
-    for (const [generation, names] of this.named(kind)) {
-      if (!wanted(generation as Generation)) continue;
-      for (const indexes of batches(names.keys())) {
-        yield await this.promise(() => indexes.map((index) => ({ generation: generation as Generation, index })));
+    const places: ByGeneration<unknown>[] = [kind === 'page' ? this.pages : this.content.defaultPool.objects];
+    if (kind === 'object' && this.classes !== undefined) {
+      const { placement } = this.classes;
+      await placement.refresh();
+      places.length = 0;
+      for (const pool of placement.pools)
+        if ((await unlessLost(pool.use(() => true))) !== null) places.push(pool.stored.objects);
+    }
+    for (const place of places) {
+      // Iterating a Map during changes still visits every entry that remains in it.
+      for (const [generation, names] of place) {
+        if (!wanted(generation as Generation)) continue;
+        for (const indexes of batches(names.keys())) {
+          yield await this.promise(() => indexes.map((index) => ({ generation: generation as Generation, index })));
+        }
       }
     }
   }
@@ -213,33 +265,28 @@ class MemoryStore implements NodeStore {
   }
 
   remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
-    return this.promise(() => {
-      let count = 0;
-      let bytes = 0;
-      for (const { generation, index } of names) {
-        const siblings = this.named(kind).get(generation);
-        const found = siblings?.get(index);
-        if (siblings === undefined || found === undefined) continue;
-        if (found instanceof Uint8Array) bytes += found.byteLength;
-        else {
-          found.removed = true;
-          bytes += found.bytes.allocatedBytes;
-          this.usedBytes -= found.bytes.allocatedBytes;
-        }
-        siblings.delete(index);
-        if (siblings.size === 0) this.named(kind).delete(generation);
-        count++;
-      }
-      return { count, bytes };
-    });
+    if (kind === 'object' && this.classes !== undefined) {
+      const { placement } = this.classes;
+      // Of several copies, it removes one, as the RADOS driver does.
+      const removeOne = async (name: ObjectName) => (await placement.findIfAny(name))?.pool.delete(name) ?? null;
+      return Promise.all(names.map(removeOne)).then(sumRemovals);
+    }
+    return this.promise(() => sumRemovals(names.map((name) => this.removeNow(kind, name))));
+  }
+
+  /** Returns the freed bytes, or null if the name is missing. */
+  private removeNow(kind: CollectedKind, name: ObjectName): number | null {
+    if (kind === 'object') {
+      const object = this.content.defaultPool.find(name);
+      return object === undefined ? null : this.content.defaultPool.remove(object);
+    }
+    const page = this.pages.get(name.generation)?.get(name.index);
+    removeName(this.pages, name);
+    return page?.byteLength ?? null;
   }
 
   closeIdle(): void {
     // Nothing is open.
-  }
-
-  private named(kind: CollectedKind): ByGeneration<StoredObject | Uint8Array> {
-    return kind === 'object' ? this.objects : this.pages;
   }
 
   removeLog(volume: VolumeId): Promise<void> {
@@ -250,36 +297,23 @@ class MemoryStore implements NodeStore {
   }
 
   objectExists(name: ObjectName): Promise<boolean> {
-    return this.promise(() => this.find(name.generation, name.index) !== undefined);
+    if (this.classes !== undefined) return this.classes.placement.exists(name);
+    return this.promise(() => this.content.defaultPool.find(name) !== undefined);
   }
 
-  status(): Promise<StoreStatus> {
-    return this.promise(() => ({
-      kind: this.kind,
-      location: 'memory of this process',
-      usedBytes: this.usedBytes,
-      availableBytes: null,
-    }));
+  status(className = DEFAULT_CLASS): Promise<StoreStatus> {
+    const measure = (pool: MemoryPool) =>
+      this.promise<StoreStatus>(() => ({
+        kind: this.kind,
+        location: 'memory of this process',
+        usedBytes: pool.usedBytes,
+        availableBytes: Number.isFinite(pool.capacityBytes) ? Math.max(0, pool.capacityBytes - pool.usedBytes) : null,
+      }));
+    const opening = this.classes?.placement.poolOf(className);
+    return opening?.then(({ stored }) => measure(stored)) ?? measure(this.content.defaultPool);
   }
 
   async close(): Promise<void> {}
-
-  find(generation: number, index: number): StoredObject | undefined {
-    return this.objects.get(generation)?.get(index);
-  }
-
-  /** Creates an empty object. Returns null if the object already exists. */
-  createObject(generation: Generation, index: number, epoch: number): StoredObject | null {
-    let siblings = this.objects.get(generation);
-    if (siblings === undefined) {
-      siblings = new Map();
-      this.objects.set(generation, siblings);
-    }
-    if (siblings.has(index)) return null;
-    const object: StoredObject = { generation, index, bytes: new SparseBytes(), epoch, removed: false };
-    siblings.set(index, object);
-    return object;
-  }
 }
 
 class MemoryVolumeStore implements VolumeStore {
@@ -288,18 +322,20 @@ class MemoryVolumeStore implements VolumeStore {
   readonly store: MemoryStore;
   readonly slots: SlotStore;
   private readonly log: StoredLog;
+  private readonly placed: PlacedObjects<MemoryClassPool> | null;
   private readonly dirty = new Set<StoredObject>();
   private failure: ArchipelagoError | null = null;
   private closing: Promise<void> | null = null;
   private inFlight = 0;
   private whenIdle: (() => void) | null = null;
 
-  constructor(store: MemoryStore, volume: VolumeId, epoch: Epoch, log: StoredLog) {
+  constructor(store: MemoryStore, volume: VolumeId, epoch: Epoch, log: StoredLog, classOf: ClassOf) {
     this.store = store;
     this.volume = volume;
     this.epoch = epoch;
     this.log = log;
     this.slots = new MemorySlots(this, log);
+    this.placed = store.placedObjects(this, classOf);
   }
 
   get isLogRemoved(): boolean {
@@ -312,7 +348,10 @@ class MemoryVolumeStore implements VolumeStore {
   }
 
   object(generation: Generation, index: number): WritableBlockObject {
-    return new MemoryHandle(this.store, this, generation, index);
+    const { store, placed } = this;
+    return (
+      placed?.object(generation, index) ?? new MemoryHandle(store, this, store.content.defaultPool, generation, index)
+    );
   }
 
   appendJournal(segment: number, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
@@ -386,9 +425,11 @@ class MemoryVolumeStore implements VolumeStore {
   }
 
   adoptUnsynced(names: Iterable<ObjectName>): void {
-    for (const { generation, index } of names) {
-      const object = this.store.find(generation, index);
-      if (object !== undefined) this.dirty.add(object);
+    for (const name of names) {
+      for (const pool of this.store.content.pools.values()) {
+        const object = pool.find(name);
+        if (object !== undefined) this.dirty.add(object);
+      }
     }
   }
 
@@ -405,7 +446,7 @@ class MemoryVolumeStore implements VolumeStore {
   }
 
   /** Runs a data-path operation immediately, or defers it to the simulator. */
-  submit(waiter: StoreWaiter, operation: () => ArchipelagoError | null): boolean {
+  submit(waiter: StoreWaiter, operation: () => ArchipelagoError | null, pool?: MemoryPool): boolean {
     if (this.failure !== null) return refuse(waiter, this.failure);
     if (this.store.defer === null) return settle(waiter, operation());
     this.inFlight++;
@@ -413,7 +454,7 @@ class MemoryVolumeStore implements VolumeStore {
       const error = operation();
       this.ended();
       waiter.storeDone(error);
-    });
+    }, pool?.name);
     return false;
   }
 
@@ -459,11 +500,19 @@ class MemoryHandle implements WritableBlockObject {
   readonly index: number;
   private readonly store: MemoryStore;
   private readonly volume: MemoryVolumeStore | null;
+  private readonly pool: MemoryPool;
   /** The cached result of `find`. */
   private known: StoredObject | undefined;
 
-  constructor(store: MemoryStore, volume: MemoryVolumeStore | null, generation: Generation, index: number) {
+  constructor(
+    store: MemoryStore,
+    volume: MemoryVolumeStore | null,
+    pool: MemoryPool,
+    generation: Generation,
+    index: number,
+  ) {
     this.store = store;
+    this.pool = pool;
     this.volume = volume;
     this.generation = generation;
     this.index = index;
@@ -476,8 +525,8 @@ class MemoryHandle implements WritableBlockObject {
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     if (this.volume === null ? this.store.defer === null : this.volume.isImmediate)
       return settle(waiter, this.readNow(offset, into));
-    if (this.volume !== null) return this.volume.submit(waiter, () => this.readNow(offset, into));
-    this.store.defer?.(() => waiter.storeDone(this.readNow(offset, into)));
+    if (this.volume !== null) return this.volume.submit(waiter, () => this.readNow(offset, into), this.pool);
+    this.store.defer?.(() => waiter.storeDone(this.readNow(offset, into)), this.pool.name);
     return false;
   }
 
@@ -488,7 +537,7 @@ class MemoryHandle implements WritableBlockObject {
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const volume = this.writer();
     if (volume.isImmediate) return settle(waiter, this.createNow(volume, offset, data));
-    return volume.submit(waiter, () => this.createNow(volume, offset, data));
+    return volume.submit(waiter, () => this.createNow(volume, offset, data), this.pool);
   }
 
   createRanges(ranges: readonly ObjectRange[], waiter: StoreWaiter): boolean {
@@ -498,27 +547,27 @@ class MemoryHandle implements WritableBlockObject {
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const volume = this.writer();
     if (volume.isImmediate) return settle(waiter, this.writeNow(volume, offset, data));
-    return volume.submit(waiter, () => this.writeNow(volume, offset, data));
+    return volume.submit(waiter, () => this.writeNow(volume, offset, data), this.pool);
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
     const volume = this.writer();
-    return volume.submit(waiter, () => this.zeroNow(volume, offset, length));
+    return volume.submit(waiter, () => this.zeroNow(volume, offset, length), this.pool);
   }
 
   remove(waiter: StoreWaiter): boolean {
     const volume = this.writer();
-    return volume.submit(waiter, () => this.removeNow(volume));
+    return volume.submit(waiter, () => this.removeNow(volume), this.pool);
   }
 
   fence(waiter: StoreWaiter): boolean {
     const volume = this.writer();
-    return volume.submit(waiter, () => this.fenceNow(volume));
+    return volume.submit(waiter, () => this.fenceNow(volume), this.pool);
   }
 
   private readNow(offset: number, into: Uint8Array): ArchipelagoError | null {
     const object = this.find();
-    if (object === undefined) return objectMissing(this.generation, this.index);
+    if (object === undefined) return this.missing();
     // A stale owner may read; it must not return the data to a client.
     object.bytes.read(offset, into);
     return null;
@@ -526,30 +575,31 @@ class MemoryHandle implements WritableBlockObject {
 
   private createNow(volume: MemoryVolumeStore, offset: number, data: Uint8Array): ArchipelagoError | null {
     const { generation, index } = this;
-    const object = this.store.createObject(generation, index, volume.epoch);
+    if (this.pool.isLost) return this.missing();
+    const object = this.pool.create(generation, index, volume.epoch);
     if (object === null) return objectExists(generation, index);
     this.known = object;
-    this.store.usedBytes += object.bytes.write(offset, data);
+    this.pool.write(object, offset, data);
     volume.changed(object);
     return null;
   }
 
   private writeNow(volume: MemoryVolumeStore, offset: number, data: Uint8Array): ArchipelagoError | null {
     const object = this.find();
-    if (object === undefined) return objectMissing(this.generation, this.index);
+    if (object === undefined) return this.missing();
     const refusal = volume.refusal(object);
     if (refusal !== null) return refusal;
-    this.store.usedBytes += object.bytes.write(offset, data);
+    this.pool.write(object, offset, data);
     volume.changed(object);
     return null;
   }
 
   private zeroNow(volume: MemoryVolumeStore, offset: number, length: number): ArchipelagoError | null {
     const object = this.find();
-    if (object === undefined) return objectMissing(this.generation, this.index);
+    if (object === undefined) return this.missing();
     const refusal = volume.refusal(object);
     if (refusal !== null) return refusal;
-    this.store.usedBytes -= object.bytes.zero(offset, length);
+    this.pool.usedBytes -= object.bytes.zero(offset, length);
     volume.changed(object);
     return null;
   }
@@ -559,18 +609,14 @@ class MemoryHandle implements WritableBlockObject {
     if (object === undefined) return null;
     const refusal = volume.refusal(object);
     if (refusal !== null) return refusal;
-    this.store.usedBytes -= object.bytes.allocatedBytes;
-    object.removed = true;
+    this.pool.remove(object);
     volume.forget(object);
-    const siblings = this.store.objects.get(this.generation);
-    siblings?.delete(this.index);
-    if (siblings?.size === 0) this.store.objects.delete(this.generation);
     return null;
   }
 
   private fenceNow(volume: MemoryVolumeStore): ArchipelagoError | null {
     const object = this.find();
-    if (object === undefined) return objectMissing(this.generation, this.index);
+    if (object === undefined) return this.missing();
     const refusal = volume.refusal(object);
     if (refusal !== null) return refusal;
     object.epoch = volume.epoch;
@@ -578,14 +624,25 @@ class MemoryHandle implements WritableBlockObject {
   }
 
   private find(): StoredObject | undefined {
-    if (this.known === undefined || this.known.removed) this.known = this.store.find(this.generation, this.index);
+    if (this.pool.isLost) return undefined;
+    if (this.known === undefined || this.known.removed) this.known = this.pool.find(this);
     return this.known;
+  }
+
+  private missing(): ArchipelagoError {
+    const { pool, generation, index } = this;
+    return pool.isLost ? poolLost(pool.name, 'its pool no longer exists') : objectMissing(generation, index);
   }
 
   private writer(): MemoryVolumeStore {
     assert(this.volume !== null, 'only the owner modifies an object');
     return this.volume;
   }
+}
+
+function sumRemovals(freed: readonly (number | null)[]): RemovalResult {
+  const removed = freed.filter((bytes) => bytes !== null);
+  return { count: removed.length, bytes: removed.reduce((sum, bytes) => sum + bytes, 0) };
 }
 
 function segmentsOf(log: StoredLog): JournalSegment[] {
