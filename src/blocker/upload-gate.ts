@@ -24,6 +24,8 @@ export interface SpaceMeasurement {
   readonly usedBytes: number;
   /** The space that uploads may still use. Negative beyond the limit; infinite if the store reports no limit. */
   readonly spareBytes: number;
+  /** Set if the store has no space because its pool is gone. */
+  readonly loss?: ArchipelagoError;
 }
 
 export interface UploadGateOptions {
@@ -95,7 +97,7 @@ export class UploadGate {
   /** Rejects with `no-space` if this much data would not fit. It reserves nothing. */
   async admitData(bytes: number): Promise<void> {
     await this.refresh();
-    if (this.spareBytes < bytes + COMMIT_BYTES) throw storeFull();
+    if (this.spareBytes < bytes + COMMIT_BYTES) throw this.latest.loss ?? storeFull();
   }
 
   /** Runs `write` if its bytes fit. `undo` removes them if other processes have used the same space meanwhile. */

@@ -6,7 +6,7 @@
 import { ArchipelagoError, assert, type Epoch, type Log, type PageRef, pause, SerialQueue } from '../base/index.ts';
 import type { ObjectName, VolumeStore } from '../blocker/index.ts';
 import type { WriterRecord } from '../mapper/index.ts';
-import type { CommandValues, VolumeRecord } from '../registry/index.ts';
+import { type CommandValues, classOfGeneration, type VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
 import { ChangeSignal } from './change-signal.ts';
 import type { FinalHandOverState, HandOverState, Ownership, VolumeContext } from './context.ts';
@@ -449,6 +449,7 @@ export class Volume {
     const owned = { map, epoch, lease: new OwnershipLease(context.lease(), context.clock, this.record.revoked, seal) };
     // A handover must account for every checkpoint, so they are serialized.
     const checkpoint = () => this.exclusively(async () => served.admits && map.checkpoint());
+    const className = () => classOfGeneration(this.record, map.liveGenerations.at(-1)!);
     const served: ServedVolume = new ServedVolume({
       blockStore: context.blockStore,
       pages: map.pages,
@@ -464,7 +465,7 @@ export class Volume {
       blockBudget: context.blockBudget,
       readAheadBudget: context.readAheadBudget,
       sealedOwnerships: this.sealedOwnerships,
-      logging: { budget: context.logBudget, clock: context.clock, log },
+      logging: { budget: context.logBudget, className, clock: context.clock, log },
     });
     served.onFailed = () => this.steps.want();
     await served.stopAdmitting();

@@ -12,7 +12,14 @@ import {
 import { decodeHeader, PagedTree } from '../mapper/index.ts';
 import type { Link } from '../net/index.ts';
 import { logOf } from '../registry/generations.ts';
-import { isHidden, type NodeRecord, refuseDoubtful, type ScheduleRun, type VolumeRecord } from '../registry/index.ts';
+import {
+  classOf,
+  isHidden,
+  type NodeRecord,
+  refuseDoubtful,
+  type ScheduleRun,
+  type VolumeRecord,
+} from '../registry/index.ts';
 import { type Binding, bindContext } from './binding.ts';
 import { VolumeCatalog } from './catalog.ts';
 import { ClientFlushes } from './client-flushes.ts';
@@ -356,10 +363,11 @@ export class Volumes implements DeviceDirectory {
 
   /** Returns the number of merged blocks, which is 0 if this process does not serve the volume. */
   async mergeBlocks(id: VolumeId, blocks: readonly number[]): Promise<number> {
-    const served = this.open.get(id)?.served;
-    if (!served?.merger || !served.admits) return 0;
+    const volume = this.open.get(id);
+    const served = volume?.served;
+    if (!volume || !served?.merger || !served.admits) return 0;
     const indexes = blocks.filter((index) => index * served.blockSizeBytes < served.sizeBytes);
-    return served.merger.mergeNow(indexes, createSuccessorPolicy(this.context));
+    return served.merger.mergeNow(indexes, createSuccessorPolicy(this.context, classOf(volume.record)));
   }
 
   handOver(id: VolumeId, to: Pick<NodeRecord, 'name' | 'livenessEpoch'>, binding?: Binding): Promise<HandOverResult> {

@@ -215,6 +215,11 @@ export class RadosClient {
     return this.pools.get(pool)?.id ?? null;
   }
 
+  /** Returns Ceph's id of the pool that was opened under a name, which it may no longer have. */
+  idOpenedAs(name: string): number | null {
+    return [...this.pools.values()].find((pool) => pool.name === name && pool.id !== null)?.id ?? null;
+  }
+
   nameOf(pool: number): string {
     return this.pools.get(pool)?.name ?? String(pool);
   }

@@ -1,10 +1,11 @@
 /**
- * Free space of the two pools, from Ceph's monitors. Statistics reach them through the manager, some seconds late. The
+ * Free space of the maps pool and the pool of a class, from Ceph's monitors. Statistics reach them through the manager, some seconds late. The
  * `full` flag needs no manager.
  *
  * A quota applies to the logical size of objects, holes included. Only `osd pool get-quota` reports that size; `df`
  * reports what is stored.
  */
+import { ArchipelagoError } from '../../base/index.ts';
 import type { LogSpace, PoolQuota } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import type { RadosClient } from './client.ts';
@@ -17,7 +18,7 @@ import { hasFlag, isErasureCoded, type PoolDetail, poolDetails } from './pools.t
 export const STATISTICS_LAG_MS = 20_000;
 
 export interface PoolSpace extends SpaceMeasurement {
-  /** Null without a manager, unless the pool is full. */
+  /** Null without a manager, unless the pool is full or missing. */
   readonly availableBytes: number | null;
   /** The quotas of a full pool, or of one without statistics, are left out. */
   readonly quotas: PoolQuota[];
@@ -43,6 +44,7 @@ export async function poolSpace(client: RadosClient, mapsPool: string, blocksPoo
     availableBytes: maps.availableBytes === 0 ? 0 : blocks.availableBytes,
     spareBytes: maps.spareBytes < 0 ? maps.spareBytes : blocks.spareBytes,
     quotas: [...blocks.quotas, ...maps.quotas],
+    ...(blocks.loss && { loss: blocks.loss }),
   };
 }
 
@@ -57,26 +59,45 @@ export async function logSpace(client: RadosClient, mapsPool: string, blocksPool
     const quota = blocks.quotas.find((each) => each.setting === setting);
     return quota ? quota.limit - quota.used : Number.POSITIVE_INFINITY;
   };
+  const detail = findPool(client, blocksPool, details);
   return {
     slotBytes: maps.availableBytes === null ? 0 : Math.max(0, maps.spareBytes),
     slots: objects ? objects.limit - objects.used - headroomObjects(objects.limit) : Number.POSITIVE_INFINITY,
     blockBytes: blocks.availableBytes ?? 0,
     ...(blocks.quotas.length > 0 && { blockQuota: { bytes: left('max_bytes'), objects: left('max_objects') } }),
-    isErasureCoded: details.some((pool) => pool.pool_name === blocksPool && isErasureCoded(pool)),
+    isErasureCoded: detail !== undefined && isErasureCoded(detail),
   };
+}
+
+/** A process keeps using an open pool after a rename. */
+function findPool(client: RadosClient, name: string, details: readonly PoolDetail[]): PoolDetail | undefined {
+  return (
+    details.find(({ pool_name }) => pool_name === name) ??
+    details.find(({ pool_id }) => pool_id === client.idOpenedAs(name))
+  );
+}
+
+function poolMissing(pool: string): ArchipelagoError {
+  return new ArchipelagoError('io-error', `Ceph's pool '${pool}' does not exist`, {
+    reason: 'pool-lost',
+    hint: '`archipelago cluster health` names its class and the remedy',
+  });
 }
 
 async function spaceOf(
   client: RadosClient,
-  pool: string,
+  configuredName: string,
   details: readonly PoolDetail[],
   usage: Usage,
 ): Promise<PoolSpace> {
-  const detail = details.find(({ pool_name }) => pool_name === pool);
+  const detail = findPool(client, configuredName, details);
+  if (detail === undefined)
+    return { usedBytes: 0, availableBytes: 0, spareBytes: -1, quotas: [], loss: poolMissing(configuredName) };
+  const pool = detail.pool_name;
   const stats = usage.stats.total_bytes > 0 ? usage.pools.find(({ name }) => name === pool)?.stats : undefined;
-  const isFull = detail !== undefined && hasFlag(detail, 'full');
+  const isFull = hasFlag(detail, 'full');
   const full = { usedBytes: stats?.stored ?? 0, availableBytes: 0, spareBytes: -1, quotas: [] };
-  if (detail === undefined || stats === undefined)
+  if (stats === undefined)
     return isFull ? full : { usedBytes: 0, availableBytes: null, spareBytes: Number.POSITIVE_INFINITY, quotas: [] };
   const { quota_max_bytes: maxBytes, quota_max_objects: maxObjects } = detail;
   const freeObjects = maxObjects > 0 ? maxObjects - stats.objects : Number.POSITIVE_INFINITY;

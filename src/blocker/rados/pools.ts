@@ -7,6 +7,7 @@ const ERASURE_CODED = 3;
 
 /** An entry of `ceph osd pool ls detail`. */
 export interface PoolDetail {
+  readonly pool_id: number;
   readonly pool_name: string;
   readonly type: number;
   readonly size: number;

@@ -175,7 +175,8 @@ function createLogBudget({ config, store, links, level, clock, log }: DataServic
   const measure = store.measureLogSpace?.bind(store);
   if (measure === undefined) return null;
   const memoryBytes = () => (supports(level?.() ?? 0, 'writeLog') ? config.volume.writeLogBytes : 0);
-  return new LogBudget({ memoryBytes, countNodes: () => links().length + 1, measure, clock, log });
+  const hasClasses = () => store.classes?.isInUse === true;
+  return new LogBudget({ memoryBytes, countNodes: () => links().length + 1, measure, hasClasses, clock, log });
 }
 
 function createClientTable(

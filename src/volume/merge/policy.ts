@@ -2,6 +2,7 @@
 import { supports, type VolumeId } from '../../base/index.ts';
 import type { PagedTree } from '../../mapper/index.ts';
 import { logOf } from '../../registry/generations.ts';
+import { classOf } from '../../registry/index.ts';
 import type { VolumeContext } from '../context.ts';
 import type { MergePolicy } from '../serving/merge.ts';
 import { type MergeSource, withoutSources } from '../serving/merge-candidates.ts';
@@ -27,6 +28,7 @@ export function createMergePolicy(
   const { mergeRateLimiter: rateLimiter, blockStore, registry } = context;
   if (rateLimiter === null) return null;
   const users = new BaseUsers(context, rateLimiter, records, id);
+  const className = () => classOf(records.get(id) ?? {});
   /** While merges are postponed, the log of the record whose root the volume still has. */
   let postponedFor: VolumeId | null = null;
   return {
@@ -46,9 +48,9 @@ export function createMergePolicy(
       postponedFor = null;
       return wasPostponed;
     },
-    hasSpaceFor: (bytes) => hasSpaceFor(context, bytes),
+    hasSpaceFor: (bytes) => hasSpaceFor(context, className(), bytes),
     async scarceSpace() {
-      const { kind, usedBytes, availableBytes } = await blockStore.status();
+      const { kind, usedBytes, availableBytes } = await blockStore.status(className());
       const freeBytes = availableBytes ?? 0;
       const budgetBytes = (freeBytes - GUEST_SHARE * headroomOf(usedBytes + freeBytes)) / 2;
       return { budgetBytes, countsHoles: kind === 'rados' };
@@ -65,14 +67,17 @@ export function createMergePolicy(
  * The policy for a clone whose origin is about to be removed. It reads no other map: where one keeps a source, the
  * merge costs at most as much space as the clone has overwritten. The caller limits the time, instead of a rate.
  */
-export function createSuccessorPolicy(context: Pick<VolumeContext, 'blockStore' | 'isOnDamageRecord'>): MergePolicy {
+export function createSuccessorPolicy(
+  context: Pick<VolumeContext, 'blockStore' | 'isOnDamageRecord'>,
+  className: string,
+): MergePolicy {
   const proceed = () => Promise.resolve();
   return {
     rateLimiter: { take: proceed, pause: proceed },
     select: async (candidates) =>
       withoutSources(candidates, (source) => !source.isMostlyDead || isDamaged(context, source)),
     forgetUser: () => false,
-    hasSpaceFor: (bytes) => hasSpaceFor(context, bytes),
+    hasSpaceFor: (bytes) => hasSpaceFor(context, className, bytes),
     // The removal of the origin releases them.
     releaseBases: proceed,
   };
@@ -83,8 +88,12 @@ function isDamaged({ isOnDamageRecord }: Pick<VolumeContext, 'isOnDamageRecord'>
   return isOnDamageRecord?.(source) === true;
 }
 
-async function hasSpaceFor({ blockStore }: Pick<VolumeContext, 'blockStore'>, bytes: number): Promise<boolean> {
-  const { usedBytes, availableBytes } = await blockStore.status();
+async function hasSpaceFor(
+  { blockStore }: Pick<VolumeContext, 'blockStore'>,
+  className: string,
+  bytes: number,
+): Promise<boolean> {
+  const { usedBytes, availableBytes } = await blockStore.status(className);
   if (availableBytes === null) return true;
   return availableBytes - bytes >= headroomOf(usedBytes + availableBytes);
 }

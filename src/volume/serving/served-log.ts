@@ -2,7 +2,7 @@
  * The write log of a served volume: takes its share of the node's budget while the volume has small writes, and drains
  * for the operations that need a map with all data.
  */
-import { ArchipelagoError, BufferPool, type Clock, type Log, nextTurn } from '../../base/index.ts';
+import { ArchipelagoError, BufferPool, type Clock, DEFAULT_CLASS, type Log, nextTurn } from '../../base/index.ts';
 import type { RecordCipher, SlotStore } from '../../blocker/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -16,12 +16,16 @@ import type { Responses } from './responses.ts';
 
 /** A volume keeps its share for this long after a small write, and an operation that has drained it keeps it off. */
 const HOLD_MS = 5000;
+/** A write-home that is in flight for this long counts as stalled. */
+const STALLED_MS = 5000;
 
 const buffers = new BufferPool();
 
 export interface ServedLogOptions {
   /** Without it, the log is only replayed. */
   readonly budget: LogBudget | undefined;
+  /** Returns the storage class in which the volume writes now. */
+  readonly className?: () => string;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -39,6 +43,10 @@ export class ServedLog implements BudgetedLog {
   private suspensions = 0;
   private wantsShare = false;
   private isStopped = false;
+  /** The oldest write-home in flight at the last poll, and the first poll that found it. */
+  private oldestHome: object | undefined;
+  private oldestHomeSinceMs = 0;
+  private isStalled = false;
 
   constructor(
     volume: BlocksBelow,
@@ -55,7 +63,7 @@ export class ServedLog implements BudgetedLog {
       logId: map.store.volume,
       epoch: map.store.epoch,
       blockSizeBytes: volume.blockSizeBytes,
-      isErasureCoded: () => options.budget?.isErasureCoded === true,
+      isErasureCoded: () => options.budget?.isErasureCoded(this.className) === true,
       store: store.slots,
       cipher: store.cipher,
       below: this.below,
@@ -184,6 +192,14 @@ export class ServedLog implements BudgetedLog {
 
   // ---- for the budget ----
 
+  get className(): string {
+    return this.options.className?.() ?? DEFAULT_CLASS;
+  }
+
+  get isBlocked(): boolean {
+    return this.isStalled || this.homeError !== null;
+  }
+
   get isWriting(): boolean {
     return this.wantsShare;
   }
@@ -196,6 +212,9 @@ export class ServedLog implements BudgetedLog {
     if (this.hasWritten) this.lastWriteMs = nowMs;
     else if (nowMs - this.lastWriteMs >= HOLD_MS) this.wantsShare = false;
     this.hasWritten = false;
+    const { oldestHome } = this.core;
+    if (oldestHome !== this.oldestHome) [this.oldestHome, this.oldestHomeSinceMs] = [oldestHome, nowMs];
+    this.isStalled = oldestHome !== undefined && nowMs - this.oldestHomeSinceMs >= STALLED_MS;
     this.map.advanceFrames(this.core.end);
   }
 

@@ -1,9 +1,10 @@
 /**
  * Divides a node's memory for write logs, and its part of the store's free space, among its volumes. A *writer* is a
- * volume with recent small writes. All writers have the same *limit* for their overlay, and other volumes have 0.
+ * volume with recent small writes. All writers of a storage class have the same *limit* for their overlay, and other
+ * volumes have 0.
  *
  * Invariant: the limits, plus what logs still hold beyond theirs, never exceed the node's total. Without a recent
- * measurement of the store's space, the total is 0.
+ * measurement of its space, the limit of a class is 0.
  */
 import type { Clock, Log, Timer } from '../../base/index.ts';
 import type { LogSpace } from '../../blocker/index.ts';
@@ -15,6 +16,8 @@ export const MAX_LIMIT_BYTES = 32 << 20;
 const MIN_LIMIT_BYTES = 128 << 10;
 /** The rest of the memory is for bookkeeping, frames in flight and the copies of write-homes. */
 const OVERLAY_PART = 1 / 2;
+/** With storage classes, the part of the memory that one may take. A stalled class cannot give it back. */
+const CLASS_PART = 3 / 4;
 /** The part of a pool's free space that the logs of all nodes may take. */
 const SPACE_PART = 1 / 2;
 /** The slots of a log have up to this many times its limit: three in needed frames, and the rest in old ones. */
@@ -23,10 +26,15 @@ const SLOTS_PER_LOG = 48;
 const POLL_MS = 1000;
 const MEASURE_MS = 5000;
 const MEASUREMENT_TTL_MS = 60_000;
+const NEVER = Number.NEGATIVE_INFINITY;
 
 export interface BudgetedLog {
   readonly blockSizeBytes: number;
+  /** The storage class in which the volume writes now. */
+  readonly className: string;
   readonly isWriting: boolean;
+  /** True while a write-home fails or is stalled. With storage classes, the log then loses its limit. */
+  readonly isBlocked: boolean;
   readonly heldBytes: number;
   /** Called once a second. It may clear `isWriting`. */
   poll(nowMs: number): void;
@@ -39,7 +47,9 @@ export interface LogBudgetOptions {
   readonly memoryBytes: () => number;
   /** Returns the number of nodes that share the store. */
   readonly countNodes: () => number;
-  readonly measure: () => Promise<LogSpace>;
+  readonly measure: (className: string) => Promise<LogSpace>;
+  /** Returns true if the store has storage classes. */
+  readonly hasClasses?: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -48,15 +58,29 @@ export interface LogStatistics extends Readonly<LogCounters> {
   /** The logged data that is not home yet. */
   readonly heldBytes: number;
   readonly writers: number;
-  /** The limit of each writer. With 0, all writes go in place. */
+  /** The highest limit of a writer. With 0, all writes go in place. */
   readonly limitBytes: number;
 }
 
 type Holding = Pick<BudgetedLog, 'isWriting' | 'heldBytes'>;
 
+interface ClassHoldings {
+  readonly space: LogSpace | null;
+  readonly logs: readonly Holding[];
+}
+
+/** The last successful measurement of a class, and when the next attempt is due. */
+interface Measurement {
+  space: LogSpace | null;
+  beganMs: number;
+  nextMs: number;
+}
+
+const countWriters = (logs: readonly Holding[]) => logs.filter(({ isWriting }) => isWriting).length;
+
 /** Returns the limit of each writer. */
 export function selectLimit(memoryBytes: number, space: LogSpace, nodes: number, logs: readonly Holding[]): number {
-  const writers = logs.filter(({ isWriting }) => isWriting).length;
+  const writers = countWriters(logs);
   const part = SPACE_PART / nodes;
   if (writers === 0 || writers * SLOTS_PER_LOG > space.slots * part) return 0;
   const totalBytes = Math.min(
@@ -71,6 +95,21 @@ export function selectLimit(memoryBytes: number, space: LogSpace, nodes: number,
   return limitBytes < MIN_LIMIT_BYTES ? 0 : limitBytes - (limitBytes % PAGE_BYTES);
 }
 
+/**
+ * Returns the limit of the writers of each class. All classes share the memory and the slots, and each has its own
+ * space for blocks. A class that cannot log takes no share, but what its logs still hold counts.
+ */
+function selectClassLimits(memoryBytes: number, classPart: number, nodes: number, classes: readonly ClassHoldings[]) {
+  const own = classes.map(({ space, logs }) => (space ? selectLimit(memoryBytes * classPart, space, nodes, logs) : 0));
+  const all = classes.flatMap(({ logs }, index) =>
+    logs.map(({ isWriting, heldBytes }) => ({ isWriting: isWriting && own[index]! > 0, heldBytes })),
+  );
+  return classes.map(({ space }, index) => {
+    const shared = space && { ...space, blockBytes: Number.POSITIVE_INFINITY };
+    return shared ? Math.min(own[index]!, selectLimit(memoryBytes, shared, nodes, all)) : 0;
+  });
+}
+
 /** Returns how many blocks may have logged data in each writer. A quota can charge a whole block for one sector. */
 function selectBlockLimit({ blockQuota }: LogSpace, nodes: number, writers: number, blockSizeBytes: number) {
   if (blockQuota === undefined) return Number.POSITIVE_INFINITY;
@@ -83,17 +122,16 @@ export class LogBudget {
   /** The writers, and the logs that still hold data. */
   private readonly logs = new Set<BudgetedLog>();
   private limitBytes = 0;
-  private space: LogSpace | null = null;
-  private measuredAtMs = Number.NEGATIVE_INFINITY;
-  private nextMeasurementMs = Number.NEGATIVE_INFINITY;
+  /** By class. */
+  private readonly measurements = new Map<string, Measurement>();
   private timer: Timer | null = null;
 
   constructor(options: LogBudgetOptions) {
     this.options = options;
   }
 
-  get isErasureCoded(): boolean {
-    return this.space?.isErasureCoded === true;
+  isErasureCoded(className: string): boolean {
+    return this.measurements.get(className)?.space?.isErasureCoded === true;
   }
 
   get statistics(): LogStatistics {
@@ -101,7 +139,7 @@ export class LogBudget {
     return {
       ...this.counters,
       heldBytes: logs.reduce((sum, { heldBytes }) => sum + heldBytes, 0),
-      writers: logs.filter(({ isWriting }) => isWriting).length,
+      writers: countWriters(logs),
       limitBytes: this.limitBytes,
     };
   }
@@ -120,19 +158,38 @@ export class LogBudget {
   }
 
   private update(): void {
-    const { memoryBytes, countNodes, clock } = this.options;
-    const logs = [...this.logs];
-    const nowMs = clock.nowMs();
-    const writers = logs.filter(({ isWriting }) => isWriting).length;
-    if (memoryBytes() > 0 && writers > 0 && nowMs >= this.nextMeasurementMs) void this.measure();
-    const space = nowMs - this.measuredAtMs < MEASUREMENT_TTL_MS ? this.space : null;
-    const nodes = countNodes();
-    this.limitBytes = space === null ? 0 : selectLimit(memoryBytes(), space, nodes, logs);
-    for (const log of logs) {
-      if (space === null || !log.isWriting) log.setLimit(0);
-      else log.setLimit(this.limitBytes, selectBlockLimit(space, nodes, writers, log.blockSizeBytes));
+    const { countNodes, hasClasses, clock } = this.options;
+    const [memoryBytes, nodes, nowMs] = [this.options.memoryBytes(), countNodes(), clock.nowMs()];
+    const isShared = hasClasses?.() === true;
+    const classes = Array.from(
+      Map.groupBy(this.logs, ({ className }) => className),
+      ([className, logs]) => ({
+        space: this.spaceOf(className, nowMs, memoryBytes > 0 && countWriters(logs) > 0),
+        logs: logs.map((log) => ({
+          log,
+          isWriting: log.isWriting && !(isShared && log.isBlocked),
+          heldBytes: log.heldBytes,
+        })),
+      }),
+    );
+    const limits = selectClassLimits(memoryBytes, isShared ? CLASS_PART : 1, nodes, classes);
+    this.limitBytes = Math.max(0, ...limits);
+    for (const [index, { space, logs }] of classes.entries()) {
+      const writers = countWriters(logs);
+      for (const { log, isWriting } of logs) {
+        if (space === null || !isWriting) log.setLimit(0);
+        else log.setLimit(limits[index]!, selectBlockLimit(space, nodes, writers, log.blockSizeBytes));
+      }
     }
     if (this.logs.size > 0) this.timer ??= clock.setTimer(POLL_MS, () => this.poll());
+  }
+
+  /** Returns null without a recent measurement. With `renews`, it starts the next one when that is due. */
+  private spaceOf(className: string, nowMs: number, renews: boolean): LogSpace | null {
+    const last = this.measurements.get(className) ?? { space: null, beganMs: NEVER, nextMs: NEVER };
+    this.measurements.set(className, last);
+    if (renews && nowMs >= last.nextMs) void this.measure(className, last);
+    return nowMs - last.beganMs < MEASUREMENT_TTL_MS ? last.space : null;
   }
 
   private poll(): void {
@@ -147,18 +204,19 @@ export class LogBudget {
     this.update();
   }
 
-  private async measure(): Promise<void> {
+  private async measure(className: string, last: Measurement): Promise<void> {
     const { measure, clock, log } = this.options;
     const beganMs = clock.nowMs();
-    this.nextMeasurementMs = Number.POSITIVE_INFINITY;
+    last.nextMs = Number.POSITIVE_INFINITY;
     try {
-      this.space = await measure();
-      this.measuredAtMs = beganMs;
-      if (this.space.slotBytes > 0 && this.space.blockBytes > 0) for (const each of this.logs) each.spaceFreed();
+      last.space = await measure(className);
+      last.beganMs = beganMs;
+      if (last.space.slotBytes > 0 && last.space.blockBytes > 0)
+        for (const each of this.logs) if (each.className === className) each.spaceFreed();
     } catch (error) {
-      log.debug({ error: String(error) }, 'the free space for write logs was not measured');
+      log.debug({ class: className, error: String(error) }, 'the free space for write logs was not measured');
     }
-    this.nextMeasurementMs = clock.nowMs() + MEASURE_MS;
+    last.nextMs = clock.nowMs() + MEASURE_MS;
     this.update();
   }
 }

@@ -65,6 +65,11 @@ export class WriteHome {
     return null;
   }
 
+  /** Identifies the write-home that has been in flight longest, if any. */
+  get oldest(): object | undefined {
+    return this.inFlight.values().next().value;
+  }
+
   /** Starts the write-homes that bring the overlay and the log below their high-water marks. */
   startDue(limitBytes: number): void {
     const { overlay } = this.options;

@@ -149,6 +149,11 @@ export class WriteLog {
     return this.homes.error;
   }
 
+  /** Identifies the write-home that has been in flight longest, if any. */
+  get oldestHome(): object | undefined {
+    return this.homes.oldest;
+  }
+
   /** True if the volume below has all logged data, and a replay would apply nothing. */
   get isDrained(): boolean {
     return !this.isInUse;

@@ -213,7 +213,7 @@ test('guest writes during a merge are kept, before and after their sub-block is 
 
 /** Merges as a standby does before the snapshot of a replica. */
 const mergeNow = (clone: Clone, blocks: number[], context: Partial<Parameters<typeof createSuccessorPolicy>[0]> = {}) =>
-  clone.served.merger!.mergeNow(blocks, createSuccessorPolicy({ blockStore: clone.store, ...context }));
+  clone.served.merger!.mergeNow(blocks, createSuccessorPolicy({ blockStore: clone.store, ...context }, 'default'));
 
 test('a replica merges only the named blocks, and only their mostly dead sources', async () => {
   const clone = await Clone.make();

@@ -55,7 +55,9 @@ describe('a budget', () => {
     });
     const log = {
       blockSizeBytes: 4 * MIB,
+      className: 'default',
       isWriting: true,
+      isBlocked: false,
       heldBytes: 0,
       limitBytes: 0,
       resumptions: 0,
@@ -107,5 +109,73 @@ describe('a budget', () => {
     const { store, log, pass } = start(0);
     await pass(20);
     expect([store.measurements, log.limitBytes]).toEqual([0, 0]);
+  });
+});
+
+describe('a budget with storage classes', () => {
+  async function start(cold: () => Promise<LogSpace>, coldWriters = 1) {
+    const clock = new ManualClock();
+    const budget = new LogBudget({
+      memoryBytes: () => MEMORY,
+      countNodes: () => 1,
+      measure: (className) => (className === 'cold' ? cold() : Promise.resolve(AMPLE)),
+      hasClasses: () => true,
+      clock,
+      log: silentLog,
+    });
+    const add = (className: string) => {
+      const log = {
+        ...{ blockSizeBytes: 4 * MIB, className, isWriting: true, isBlocked: false, heldBytes: 0 },
+        ...{ limitBytes: 0, resumptions: 0 },
+        poll: () => undefined,
+        setLimit: (bytes: number) => Object.assign(log, { limitBytes: bytes }),
+        spaceFreed: () => log.resumptions++,
+      };
+      budget.add(log);
+      return log;
+    };
+    const poll = async () => {
+      clock.advance(1000);
+      await nextTurn();
+    };
+    const logs = Array.from({ length: coldWriters }, () => add('cold'));
+    await poll();
+    return { budget, logs, add, poll };
+  }
+
+  it.each([
+    ['is full', async () => ({ ...AMPLE, blockBytes: 0 })],
+    ['cannot be measured', () => Promise.reject(new Error('no such class'))],
+    ['has a measurement that hangs', () => new Promise<LogSpace>(() => undefined)],
+  ])('gives no share to a class that %s', async (_, measure) => {
+    const { logs, add, poll } = await start(measure, 20);
+    const other = add('default');
+    await poll();
+    expect(logs[0]).toMatchObject({ limitBytes: 0, resumptions: 0 });
+    expect(other.limitBytes).toBe(MAX_LIMIT_BYTES);
+  });
+
+  it('keeps memory for the others when a class stalls with full logs', async () => {
+    const { logs, add, poll } = await start(async () => AMPLE, 8);
+    for (const log of logs) Object.assign(log, { heldBytes: log.limitBytes, isBlocked: true });
+    const others = [add('default'), add('default')];
+    await poll();
+    expect(logs[0]).toMatchObject({ heldBytes: 12 * MIB, limitBytes: 0 });
+    expect(others.map(({ limitBytes }) => limitBytes)).toEqual([16 * MIB, 16 * MIB]);
+  });
+
+  it('divides one total among all classes', async () => {
+    const { logs, add, poll } = await start(async () => AMPLE, 4);
+    const all = [...logs, ...Array.from({ length: 4 }, () => add('default'))];
+    await poll();
+    expect(new Set(all.map(({ limitBytes }) => limitBytes))).toEqual(new Set([16 * MIB]));
+  });
+
+  it('follows a volume out of a full, erasure-coded class', async () => {
+    const { budget, logs, poll } = await start(async () => ({ ...AMPLE, blockBytes: 0, isErasureCoded: true }));
+    logs[0]!.className = 'default';
+    await poll();
+    expect(logs[0]).toMatchObject({ limitBytes: MAX_LIMIT_BYTES, resumptions: 1 });
+    expect(['cold', 'default'].map((name) => budget.isErasureCoded(name))).toEqual([true, false]);
   });
 });

@@ -311,6 +311,24 @@ it('writes in place while a stalled write-home keeps the log full', async () => 
   await disk.expectDurableContent();
 });
 
+it('is blocked while a write-home is stalled', async () => {
+  const disk = await Disk.start();
+  await disk.log.drain();
+  await disk.writeLogged(0, SECTOR);
+  const stall = Promise.withResolvers<void>();
+  const start = disk.served.start.bind(disk.served);
+  vi.spyOn(disk.served, 'start').mockImplementationOnce((lock) => void stall.promise.then(() => start(lock)));
+  const drained = disk.log.drain();
+  const isBlockedAt = (nowMs: number) => {
+    disk.log.poll(nowMs);
+    return disk.log.isBlocked;
+  };
+  expect([1000, 5000, 6000].map(isBlockedAt)).toEqual([false, false, true]);
+  stall.resolve();
+  await drained;
+  expect(isBlockedAt(7000)).toBe(false);
+});
+
 it('ends a drain only after the cancel of a change in flight', async () => {
   const disk = await Disk.start();
   for (let turns = 0; turns < 40; turns++) {
