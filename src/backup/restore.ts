@@ -11,7 +11,9 @@ import type { Header } from './manifest.ts';
 import { withRestoreLease } from './restore-leases.ts';
 import { salvaging } from './salvage/salvage.ts';
 import { damageWarnings, refuseSourceDamage, unsyncedWarnings } from './source-damage.ts';
+import { RestoreClasses } from './volumes/classes.ts';
 import { type HiddenVolume, withHiddenVolume } from './volumes/hidden-volume.ts';
+import { describeBackup } from './volumes/items.ts';
 import { requireManifest } from './volumes/reading.ts';
 import { LATEST, type Selection, selectBackup, selectGroup } from './volumes/selection.ts';
 import {
@@ -27,6 +29,8 @@ interface RestoreOptions extends SettingsRequest {
   readonly force?: boolean | undefined;
   /** Accepts a plain store for the backup of an encrypted one. */
   readonly allowPlain?: boolean | undefined;
+  /** Default: the storage class that the backup records. */
+  readonly class?: string | undefined;
 }
 
 export interface RestoreRequest extends RestoreOptions {
@@ -73,6 +77,9 @@ async function restoreSelection(
   context: ClusterContext,
 ): Promise<RestoredVolume[]> {
   await refusePlainStore(headers, options, context);
+  const descriptions = headers.map(describeBackup);
+  const classes = await RestoreClasses.read(options.class, descriptions, context);
+  classes.refuseMissing(descriptions);
   const members: GroupMember[] = [];
   for (const header of headers) {
     if (!options.acceptLoss) refuseSourceDamage(header);
@@ -91,7 +98,9 @@ async function restoreSelection(
     const member = members[opened.length];
     if (member === undefined) return fillAndPublish(opened, options, context);
     const { id, size, blockSize } = member.header;
-    const body = { name: member.settings.name, size, blockSize, account: options.account, force: options.force };
+    const { account, force } = options;
+    const className = classes.classOf(descriptions[opened.length]!);
+    const body = { name: member.settings.name, size, blockSize, account, force, class: className };
     const onProgress = ({ doneBytes }: { doneBytes: number }) =>
       context.onProgress?.({ doneBytes: dataBytesOf(opened) + doneBytes, totalBytes: dataBytesOf(members) });
     return withRestoreLease(id, context, () =>

@@ -20,6 +20,8 @@ export interface MapReport {
   /** The end of the highest write that may be only in the write log, or 0. */
   readonly loggedEndBytes: number;
   readonly isRootMissing: boolean;
+  /** The storage class of the newest block object. Absent if there is none, or the store has no classes. */
+  readonly className?: string;
   /** The first page, block, log or write log that is missing or corrupt. */
   readonly problem: string | null;
 }

@@ -7,7 +7,7 @@ import {
   type PageRef,
   type VolumeId,
 } from '../base/index.ts';
-import type { BlockStore, ObjectName } from '../blocker/index.ts';
+import { type BlockStore, type ObjectName, unlessLost } from '../blocker/index.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from '../cluster/recovery-messages.ts';
 import {
   decodeHeader,
@@ -86,6 +86,7 @@ export async function blocksOf(store: BlockStore, { id, root }: MapSource): Prom
     inspection.recordDamage(error);
     if (inspection.report.content !== 'table') inspection.report.content = 'unreadable';
   }
+  await inspection.locateNewest();
   return inspection.report;
 }
 
@@ -103,6 +104,7 @@ class Inspection {
   private readonly pending: (ObjectName & { readonly block: number })[] = [];
   private journal: StoredJournal | null = null;
   private logId: VolumeId | null = null;
+  private newest: ObjectName | null = null;
 
   constructor(store: BlockStore) {
     this.store = store;
@@ -164,6 +166,12 @@ class Inspection {
     await this.lookUpBlocks();
   }
 
+  async locateNewest(): Promise<void> {
+    const { classes } = this.store;
+    const found = classes?.isInUse && this.newest !== null ? await unlessLost(classes.locate(this.newest)) : null;
+    if (found !== null) this.report.className = found.className;
+  }
+
   recordDamage(error: unknown): 'corrupt' | 'not-found' {
     if (!(error instanceof ArchipelagoError) || (error.code !== 'corrupt' && error.code !== 'not-found')) throw error;
     this.report.problem ??= error.message;
@@ -180,11 +188,16 @@ class Inspection {
   private visit(generation: Generation, index: number, block: number): void {
     this.report.blocks = Math.max(this.report.blocks, block + 1);
     this.pending.push({ generation, index, block });
+    if (generation > (this.newest?.generation ?? -1)) this.newest = { generation, index };
   }
 
   private async exists(name: ObjectName): Promise<boolean> {
     const { store, logId } = this;
-    return (await store.objectExists(name)) || (logId !== null && (await store.isDisplaced?.(name, logId)) === true);
+    // An object that only a lost pool could have is damage. `class rm` must wait for the adoption.
+    return (
+      (await unlessLost(store.objectExists(name))) ||
+      (logId !== null && (await store.isDisplaced?.(name, logId)) === true)
+    );
   }
 
   private async lookUpBlocks(): Promise<void> {

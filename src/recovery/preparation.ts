@@ -1,5 +1,5 @@
 /** The steps that `node recover` and `cluster restore` share, from reading the store to the new incarnation. */
-import { type Clock, supports } from '../base/index.ts';
+import { type Clock, FEATURES, supports } from '../base/index.ts';
 import type { BackupParts, NodeStore } from '../blocker/index.ts';
 import type { RegistryBackupPart } from '../cluster/recovery-messages.ts';
 import type { NodeConfig } from '../daemon/config.ts';
@@ -52,7 +52,8 @@ export async function prepareRecovery(
   );
   const { revocations, report } = reviewCredentials(state.registry, () => newerStates(state, parts, incarnation));
   await checkAllStopped(store, statusRecords, clock);
-  const level = levelAfterRecovery(state, stored);
+  // Only a cluster of that level can have added a class.
+  const level = Math.max(levelAfterRecovery(state, stored), store.classes?.isInUse ? FEATURES.classes : 0);
   const from = state.registry.level;
   const nodeKey = store.keys?.master.deriveNodeKey();
   const seals = supports(level, 'sealedFiles');

@@ -35,6 +35,7 @@ import { namedWriterCommands } from './ownership/named-writers.ts';
 import { ownershipCommands } from './ownership/ownerships.ts';
 import type { Frozen, User } from './records.ts';
 import { adoptionCommands } from './recovery/adoption.ts';
+import { classAdoptionCommands } from './recovery/classes.ts';
 import { logCommands } from './recovery/logs.ts';
 import { recoveryCommands } from './recovery/recovery.ts';
 import { restoreCommands } from './recovery/restores.ts';
@@ -98,6 +99,7 @@ export const COMMANDS = {
   ...promotionCommands,
   ...classCommands,
   ...moveCommands,
+  ...classAdoptionCommands,
 };
 
 type Commands = typeof COMMANDS;
@@ -132,7 +134,8 @@ function usesWriterRule(command: Command): boolean {
 
 /** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
-  return 'class' in command ? FEATURES.classes : levelWithoutClass(command);
+  const isReplica = command.type === 'recordReplica' || command.type === 'checkpointReplica';
+  return 'class' in (isReplica ? command.replica.settings : command) ? FEATURES.classes : levelWithoutClass(command);
 }
 
 function levelWithoutClass(command: Command): number {

@@ -8,7 +8,14 @@ export { accountExists } from './accounts/users.ts';
 export type { AppliedCommand } from './applied.ts';
 export { acceptsBasis, type Basis, type BoundType } from './basis.ts';
 export { refuseUsedClass } from './classes/classes.ts';
-export { type ClassRecord, classOf, classOfGeneration, isMoveSnapshot, moveSnapshotName } from './classes/records.ts';
+export {
+  type ClassRecord,
+  classOf,
+  classOfGeneration,
+  isMoveSnapshot,
+  isUsableClass,
+  moveSnapshotName,
+} from './classes/records.ts';
 export { propose } from './client.ts';
 export { commandBatches, tokensRevokedBy } from './codec.ts';
 export { type Command, type CommandValues, levelOf } from './commands.ts';

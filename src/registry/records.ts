@@ -148,6 +148,8 @@ export const replica = z.strictObject({
     createdAt: time,
     restoredFrom: restoredFrom.nullable(),
     manyWriters: z.literal(true).optional(),
+    /** The class at the followed cluster. This one may lack it. */
+    class: z.string().optional(),
   }),
   /** A `partial` one has the data of its backup only below this offset. `dataBytes` is the amount of that data. */
   copied: z.strictObject({ offsetBytes: counter, dataBytes: counter }).optional(),
@@ -315,6 +317,8 @@ export const volumeRecord = z.strictObject({
   resets: counter.optional(),
   /** The storage class. Absent for the default one, and for hidden snapshots. */
   class: z.string().optional(),
+  /** The class that a promotion could not give it. A failback does, unless the volume was moved since. */
+  sourceClass: z.string().optional(),
   /** The classes in which open generations from before a move create their objects, oldest first. */
   formerClasses: z
     .array(z.strictObject({ class: z.string(), below: generation }))

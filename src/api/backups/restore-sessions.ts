@@ -1,5 +1,5 @@
 /** The cluster's side of a restore. The client writes hidden volumes through NBD, and then publishes them. */
-import { accountName, blockSize, forceName, volumeName, volumeSize } from '../fields.ts';
+import { accountName, blockSize, className, forceName, volumeName, volumeSize } from '../fields.ts';
 import type { Infer, Operations, Zod } from '../operation.ts';
 import { presentVolume, recordId, volumeDescription } from '../volumes/descriptions.ts';
 import { volumeView } from '../volumes/volumes.ts';
@@ -21,7 +21,7 @@ const staging = (z: Zod) =>
 export type Publication = Infer<typeof publication>;
 const publication = (z: Zod) =>
   volumeDescription(z)
-    .omit({ kind: true, ancestorIds: true, image: true })
+    .omit({ kind: true, ancestorIds: true, image: true, class: true, sourceClass: true })
     .extend({
       hasLoss: z.boolean().describe('parts of the backup were lost'),
       snapshotAt: z.iso.datetime().optional().describe('the point in time of the backup'),
@@ -55,6 +55,7 @@ export const restoreSessionOperations = {
         blockSize: blockSize(z),
         account: accountName(z).optional(),
         force: forceName(z),
+        class: className(z).optional().describe('default: `default`, also for a clone; since 0.8.0'),
         staging: staging(z).optional().describe('gives it a temporary name, and allows hidden snapshots'),
       }),
     response: (z) =>

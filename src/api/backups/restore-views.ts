@@ -1,12 +1,15 @@
 /** The options and results of restoring volumes. */
 
-import { accountName, flag, forceName } from '../fields.ts';
+import { accountName, className, flag, forceName } from '../fields.ts';
 import type { Infer, Zod } from '../operation.ts';
 import { volumeView } from '../volumes/volumes.ts';
 import { backupId } from './views.ts';
 
 export const allowPlainStore = (z: Zod) =>
   z.boolean().optional().describe('this store may be plain, although the backed-up one is encrypted; since 0.8.0');
+
+export const restoreClass = (z: Zod) =>
+  className(z).optional().describe('default: the class that the backup records; since 0.8.0');
 
 export const restoreOptions = (z: Zod) => ({
   account: accountName(z).optional().describe('default: none'),
@@ -15,6 +18,7 @@ export const restoreOptions = (z: Zod) => ({
   withSettings: flag(z, 'apply the labels, I/O limits, protection and the setting of writers'),
   withAccess: flag(z, 'apply the access grants'),
   allowPlain: allowPlainStore(z),
+  class: restoreClass(z),
 });
 
 export type LostRange = Infer<typeof lostRanges>[number];

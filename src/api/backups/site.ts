@@ -5,7 +5,7 @@ import type { Infer, Operations, Zod } from '../operation.ts';
 import { MAX_PARALLEL } from '../schedules.ts';
 import { allowPlainTarget, asOfFields, bandwidthFields, targetFields } from './backups.ts';
 import { objectBackup, objectRestore } from './objects.ts';
-import { allowPlainStore, restoredItem } from './restore-views.ts';
+import { allowPlainStore, restoreClass, restoredItem } from './restore-views.ts';
 import { MAX_SITE_BATCH, restoredSetting } from './site-state.ts';
 import { backupId, backupList, backupView, createdBackup } from './views.ts';
 
@@ -84,6 +84,7 @@ export const siteRestoreRequest = (z: Zod) =>
     replaceOlder: option(z, 'replace what an earlier restore has left; needs `withAccess`'),
     acceptLoss: option(z, 'restore what is intact of damaged backups'),
     allowPlain: allowPlainStore(z),
+    class: restoreClass(z),
     dryRun: option(z, 'only return the plan'),
   });
 

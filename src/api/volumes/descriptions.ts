@@ -1,5 +1,5 @@
 /** What a backup records of a volume or snapshot besides its data. All ids are those of the backed-up cluster. */
-import { timestamp, volumeName } from '../fields.ts';
+import { className, timestamp, volumeName } from '../fields.ts';
 import type { Infer, Zod } from '../operation.ts';
 
 export const recordId = (z: Zod) => z.string().regex(/^\d{1,16}$/);
@@ -22,6 +22,8 @@ export const volumeSettings = (z: Zod) =>
     limits: z.object({ iops: z.int().min(0), bandwidth: z.int().min(0), burstSeconds: z.int().min(0) }).nullable(),
     protected: z.boolean(),
     manyWriters: z.literal(true).optional().describe('only if several clients may write; since 0.8.0'),
+    class: className(z).optional().describe('the storage class, unless it is the default one; since 0.8.0'),
+    sourceClass: className(z).optional().describe('the class that a promotion could not give it; since 0.8.0'),
     access: z.array(z.object({ client: z.string(), readOnly: z.boolean(), snapshots: z.boolean() })),
     ancestorIds: z.array(recordId(z)).describe('the origin, its origin, and so on; they may have been removed'),
     image: z.string().nullable().describe('the object from which the oldest ancestor was cloned'),

@@ -17,6 +17,7 @@ import { restoreObjects } from '../objects/restore.ts';
 import { withRestoreLease } from '../restore-leases.ts';
 import { salvaging } from '../salvage/salvage.ts';
 import { stepsOf } from '../steps.ts';
+import { RestoreClasses } from '../volumes/classes.ts';
 import { describeGrants, hasGrants, narrowGrants, readCounterparts, recordsIn } from '../volumes/grants.ts';
 import { describeCluster, planRestore } from '../volumes/plan.ts';
 import { restoreVolumes } from '../volumes/restore-set.ts';
@@ -125,6 +126,7 @@ class SiteRestorer {
     const sources = [...source.runs.map(({ view }) => view), ...selection.volumes.map(({ header }) => header)];
     await refusePlainStore(sources, this.request, this.context);
     if (!this.request.acceptLoss) await this.refuseStaleVolumes();
+    const classes = await this.chooseClasses();
     // It precedes every change, because it fails if a later run is unreadable.
     if (this.withAccess) this.later = await readLaterRuns(contents, source, this.context);
     // This must precede the restore, which overwrites the last record.
@@ -136,8 +138,8 @@ class SiteRestorer {
     this.older?.inherit(this.findServedTenants());
     await this.older?.mark(this.tenants.values(), false);
     const objects = selection.hasObjects ? this.checkObjects() : null;
-    if (objects === null) await this.restoreVolumes([]);
-    else await this.restoreObjects(objects);
+    if (objects === null) await this.restoreVolumes([], classes);
+    else await this.restoreObjects(objects, classes);
     await this.restoreCredentials(isSameCluster);
     if (isSite && !isSameCluster) await this.reportRemovedVolumes();
     if (this.withAccess && (isSuccess(result) || this.request.replaceOlder))
@@ -204,6 +206,20 @@ class SiteRestorer {
     );
   }
 
+  /** Precedes every change. A volume that is present needs no class. */
+  private async chooseClasses(): Promise<RestoreClasses> {
+    const { request, source, selection, policy, context } = this;
+    const items = selection.volumes.flatMap(({ header, description }) =>
+      header ? { backup: header.id, description } : [],
+    );
+    const descriptions = items.map(({ description }) => description);
+    const classes = await RestoreClasses.read(request.class, descriptions, context);
+    if (!descriptions.some((each) => classes.isMissing(each))) return classes;
+    const { results } = await planRestore({ clusterId: source.clusterId, items, ...policy }, context);
+    classes.refuseMissing(descriptions.filter((_, place) => results[place]!.state === 'planned'));
+    return classes;
+  }
+
   /** Returns the start of the restore, which identifies it. */
   private async restoreSettings(): Promise<string> {
     const { client, signal } = this.context;
@@ -260,7 +276,10 @@ class SiteRestorer {
   }
 
   /** Volumes are restored from within, because they share blocks with images and with copies of snapshots. */
-  private async restoreObjects({ parts, accounts: valid, at, level }: SiteObjects): Promise<void> {
+  private async restoreObjects(
+    { parts, accounts: valid, at, level }: SiteObjects,
+    classes: RestoreClasses,
+  ): Promise<void> {
     const { scope, withAccess, dryRun, request } = this;
     const { withRevokedAccess } = request;
     const recordsRevocations = wasEnabled(level, 'accessReset');
@@ -295,7 +314,7 @@ class SiteRestorer {
         acceptLoss: request.acceptLoss,
         findMissing: (names, readsData) =>
           findMissingObjects({ clusterId: this.source.clusterId, names, readsData }, this.step()),
-        restoreDisks: (disks) => this.restoreVolumes(disks),
+        restoreDisks: (disks) => this.restoreVolumes(disks, classes),
       },
       this.step(),
     );
@@ -312,7 +331,7 @@ class SiteRestorer {
     return new Set(changed.map(({ account, user }) => `${account}:${user}`));
   }
 
-  private async restoreVolumes(disks: readonly DiskObject[]): Promise<void> {
+  private async restoreVolumes(disks: readonly DiskObject[], classes: RestoreClasses): Promise<void> {
     const { selection, result, withAccess, dryRun } = this;
     const selected = new Map(selection.volumes.map((volume) => [volume.description.id, this.withTenant(volume)]));
     for (const { header, description } of selected.values())
@@ -323,7 +342,8 @@ class SiteRestorer {
       const volume = selected.get(backedUp.id);
       const { description = backedUp } = volume ?? {};
       const access = remaining.get(backedUp.id) ?? description.access;
-      return header ? { backup: header.id, description: { ...description, access }, isSelected: !!volume } : [];
+      const restored = { ...description, access, class: classes.classOf(description) };
+      return header ? { backup: header.id, description: restored, isSelected: !!volume } : [];
     });
     const request = {
       ...this.policy,

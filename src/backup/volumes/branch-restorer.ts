@@ -88,7 +88,7 @@ export class BranchRestorer {
 
   /** Runs `work` on a hidden volume, and adds its progress to that of the restore. */
   stage<Result>(
-    volume: Pick<Header, 'size' | 'blockSize'> & Partial<Staging> & { name: string },
+    volume: Pick<Header, 'size' | 'blockSize'> & Partial<Staging> & { name: string; class?: string | undefined },
     { source, known }: Base,
     work: (hidden: HiddenVolume) => Promise<Result>,
   ): Promise<Result> {
@@ -98,7 +98,8 @@ export class BranchRestorer {
       this.advance(doneBytes - ownBytes);
       ownBytes = doneBytes;
     };
-    const body = { name, size, blockSize, staging: { source, hasOrigin, image, lastForeignId: this.lastForeignId } };
+    const staging = { source, hasOrigin, image, lastForeignId: this.lastForeignId };
+    const body = { name, size, blockSize, class: volume.class, staging };
     return withHiddenVolume(body, { ...this.context, onProgress }, work, known);
   }
 
@@ -130,8 +131,8 @@ export class BranchRestorer {
   }
 
   private restoreBranch({ steps, volume, first, hasOrigin }: Branch, base: Base): Promise<void> {
-    const { name, image } = (volume ?? first).description;
-    return this.stage({ ...first.header, name, image, hasOrigin }, base, async (hidden) => {
+    const { name, image, class: className } = (volume ?? first).description;
+    return this.stage({ ...first.header, name, image, hasOrigin, class: className }, base, async (hidden) => {
       const finished = new Map<PlannedItem, string>();
       const origins = new Map<readonly Branch[], Base>();
       for (const [place, { snapshot, clones }] of steps.entries()) {
@@ -192,8 +193,9 @@ export class BranchRestorer {
   private publicationOf({ description, header, result }: PlannedItem, id: string): Publication {
     const { clusterId, withAccess = true } = this.options;
     if (!withAccess && description.access.length > 0) result.warnings.push('its access grants were left out');
+    const { class: _class, sourceClass: _sourceClass, ...settings } = description;
     return {
-      ...description,
+      ...settings,
       id,
       access: withAccess ? description.access : [],
       restoredFrom: { clusterId, id: description.id, backup: header.id },

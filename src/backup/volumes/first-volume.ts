@@ -31,9 +31,11 @@ const hasNoSettings = ({
   ancestorIds,
   protected: isProtected,
   manyWriters,
+  class: className,
 }: VolumeDescription) =>
   kind === 'volume' &&
   !limits &&
   !isProtected &&
   !manyWriters &&
+  className === undefined &&
   Object.keys(labels).length + access.length + ancestorIds.length === 0;

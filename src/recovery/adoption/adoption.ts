@@ -156,7 +156,7 @@ function describeSkipped(backup: Registry, current: Registry): string[] {
  */
 async function execute({ propose }: AdoptionOptions, { command, expected }: AdoptionStep): Promise<void> {
   const record = await propose<AdoptionStep['command']['type']>(command);
-  if (!('id' in record) || expected === null || logOf(record) === expected) return;
+  if (record === null || !('id' in record) || expected === null || logOf(record) === expected) return;
   throw new ArchipelagoError('conflict', `volume '${record.name}' changed during the adoption`, {
     hint: 'run `archipelago gc adopt` again',
   });

@@ -26,7 +26,9 @@ import type { States } from '../fates/merge.ts';
 import type { MergeCommand, MergeRule } from '../fates/merge-rules.ts';
 
 export interface AdoptionStep {
-  readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'purgeTrash' | 'restoreFromTrash' }> | MergeCommand;
+  readonly command:
+    | Extract<Command, { type: 'adopt' | 'adoptClasses' | 'remove' | 'purgeTrash' | 'restoreFromTrash' }>
+    | MergeCommand;
   /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;
 }
@@ -167,7 +169,7 @@ export class AdoptionDraft {
     this.checkLabelLimit(command);
     const log = { propose: async (bytes: Uint8Array) => this.registry.apply(bytes, 0, 0).result };
     const value = await propose<Type>(log, command as never);
-    steps.push({ command, expected: 'id' in value ? logOf(value as VolumeRecord) : null });
+    steps.push({ command, expected: value !== null && 'id' in value ? logOf(value as VolumeRecord) : null });
     return value;
   }
 

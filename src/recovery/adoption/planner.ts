@@ -32,6 +32,7 @@ import { reportStillUnconfirmed } from '../fates/unconfirmed.ts';
 import { planAdoption } from '../registry-backup/adoption-plan.ts';
 import type { SavedState } from '../registry-backup/newest-state.ts';
 import { updateKnown } from '../registry-backup/update-known.ts';
+import { ClassAdoption } from './classes.ts';
 import { AdoptionDraft, type AdoptionSteps, type PlannerOptions } from './draft.ts';
 import { keepTemporaryRecords } from './temporary-records.ts';
 import { TrashAdoption } from './trash.ts';
@@ -61,6 +62,7 @@ export class AdoptionPlanner {
   private readonly options: PlannerOptions;
   private readonly logs: ReadonlySet<VolumeId>;
   private readonly draft: AdoptionDraft;
+  private readonly classes: ClassAdoption;
   /** The draft's private registry. */
   private readonly registry: Registry;
 
@@ -70,6 +72,7 @@ export class AdoptionPlanner {
     this.logs = new Set(logs);
     this.draft = new AdoptionDraft(options);
     this.registry = this.draft.registry;
+    this.classes = new ClassAdoption(this.draft, (record) => this.inspect(record));
   }
 
   async plan({
@@ -80,7 +83,8 @@ export class AdoptionPlanner {
     usersLostSince,
     unconfirmed,
   }: Backups): Promise<AdoptionSteps> {
-    const { registry, draft } = this;
+    const { registry, draft, classes } = this;
+    await classes.adoptList(this.options.request);
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
     const trash = new TrashAdoption(draft, this.options.request, backups);
     const found = await trash.review(planAdoption(registry, backups, [...this.logs], outdated), [...outdated.values()]);
@@ -103,12 +107,14 @@ export class AdoptionPlanner {
           "and applying them needs the recovery's initial state, which is missing; " +
           'if the store was full, run `gc adopt` on the recovered node',
       );
+    await classes.replaceLostClasses(backedUp);
     await this.planFoundLogs(backedUp);
     for (const record of backedUp) if (!isHiddenSnapshot(record)) await this.planBackedUp(record, mayBeOutdated);
     for (const record of missedReverts) await this.planMissedRevert(record);
     for (const id of unknown) await this.planUnknown(id);
     await this.planHiddenSnapshots(backedUp.filter(isHiddenSnapshot), mayBeOutdated);
     await keepTemporaryRecords(draft, doubtful);
+    classes.reportMoves(backedUp);
     // A log does not record whether an import was writing it. An interrupted adoption may have added the volume.
     for (const record of registry.volumes())
       if (record.name === foundName(record.id))
@@ -183,7 +189,7 @@ export class AdoptionPlanner {
     if (known === null && backedUp.kind === 'snapshot' && report?.isRootMissing)
       return this.draft.giveUp(backedUp, `${report.problem}`);
     const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? backedUp);
-    if (known === null) await this.draft.add(backedUp, 'copy', doubt);
+    if (known === null) await this.draft.add(await this.classes.withUsableClass(backedUp), 'copy', doubt);
     else if (doubt !== null) await this.draft.doubt(known, doubt);
   }
 
@@ -200,7 +206,8 @@ export class AdoptionPlanner {
       this.registry.recordById(reverted.logId) !== null
     )
       return;
-    const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy');
+    const separate = await this.classes.withUsableClass({ ...backedUp, id: reverted.logId });
+    const { name } = await this.draft.add(separate, 'copy');
     await this.draft.doubt(
       known,
       `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`,
@@ -235,7 +242,8 @@ export class AdoptionPlanner {
       problem ??
       (hasCheckpoint ? null : 'if it was a clone or had been reverted, the blocks that it shared read as zeros');
     // Without a recorded end, the volume would read as empty if its log disappeared.
-    await this.draft.add({ ...found, sizeBytes: blocks * DEFAULT_BLOCK_BYTES, logEnd: UNKNOWN_LOG_END }, 'log', doubt);
+    const volume = { ...found, sizeBytes: blocks * DEFAULT_BLOCK_BYTES, logEnd: UNKNOWN_LOG_END };
+    await this.draft.add(this.classes.withClassFrom(volume, report), 'log', doubt);
   }
 
   /**

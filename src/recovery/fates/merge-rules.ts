@@ -4,7 +4,9 @@ import { assert, DOUBT_LABEL, REVOKED_HASH } from '../../base/index.ts';
 import {
   type Command,
   type CommandValues,
+  classOf,
   isSuspended,
+  isUsableClass,
   type Registry,
   type User,
   type VolumeRecord,
@@ -23,6 +25,7 @@ const SUBJECTS = [
   'labels',
   'I/O limits',
   'writer settings',
+  'storage classes',
 ] as const;
 const USER_CHANGES = {
   addUser: 'added',
@@ -139,6 +142,19 @@ export const SETTING_MERGES = {
       })),
     report: reportVolume,
     subject: 'writer settings',
+  }),
+
+  /** It also applies in the trash. The snapshots of a volume follow it. */
+  'volume.record.class': rule<'adoptClass'>({
+    commands: (states) =>
+      commonRecords(states)
+        .filter(({ current }) => volumeOfSnapshot(states.current, current) === null)
+        // Only a move since the recovery has a record.
+        .filter((records) => records.current.move === undefined && takesNewer(records, classOf))
+        .filter(({ newer }) => isUsableClass(states.current, classOf(newer)))
+        .map(({ newer }) => ({ type: 'adoptClass', id: newer.id, class: classOf(newer) })),
+    report: reportVolume,
+    subject: 'storage classes',
   }),
 
   'volume.record.replaced': rule<'markReplaced'>({
@@ -265,6 +281,11 @@ function commonRecords(states: States): States<VolumeRecord>[] {
     const [newer, current] = [states.newer.recordById(base.id), states.current.recordById(base.id)];
     return newer === null || current === null ? [] : { base, newer, current };
   });
+}
+
+/** Returns null for a volume, and for a snapshot whose volume was removed. */
+function volumeOfSnapshot(registry: Registry, { kind, originId }: VolumeRecord): VolumeRecord | null {
+  return kind === 'snapshot' && originId !== null ? registry.recordById(originId) : null;
 }
 
 /** Returns the newer records whose setting applies. None applies in the trash. */

@@ -48,7 +48,7 @@ export const FATES = {
         copied: same('offsetBytes', 'dataBytes'),
         // The next run of the followed cluster replaces them.
         settings: {
-          ...same('name', 'labels', 'accountId', 'protected', 'createdAt', 'manyWriters'),
+          ...same('name', 'labels', 'accountId', 'protected', 'createdAt', 'manyWriters', 'class'),
           limits: same('iops', 'bandwidth', 'burstSeconds'),
           access: same('client', 'readOnly', 'snapshots'),
           restoredFrom: same('clusterId', 'id', 'backup'),
@@ -59,9 +59,12 @@ export const FATES = {
       limits: ['keep', 'merge', 'restore', same('iops', 'bandwidth', 'burstSeconds')],
       protected: ['keep', 'merge', 'restore'],
       manyWriters: ['keep', 'merge', 'restore'],
-      class: ['keep', 'copy', 'restore'],
-      formerClasses: ['keep', 'ignore', 'omit', same('class', 'below')],
-      move: ['keep', 'ignore', 'omit', {
+      // A class that the store lacks is replaced by that of the volume's newest object.
+      class: ['keep', 'merge', 'restore'],
+      sourceClass: ['keep', 'copy', 'omit'],
+      formerClasses: ['drop', 'ignore', 'omit', same('class', 'below')],
+      // The lost history may have reversed it.
+      move: ['drop', 'ignore', 'omit', {
         ...same('id', 'state', 'inherited', 'bytesPerSecond', 'startedAt', 'finishedAt', 'snapshotId', 'run'),
         progress: same('doneBlocks', 'totalBlocks', 'movedBytes', 'waiting'),
         report: {
@@ -156,7 +159,8 @@ export const FATES = {
   // It may have ended a mute.
   mute: ['drop', 'ignore', 'omit', same('code', 'mutedUntil', 'severity', 'count', 'checksums')],
 
-  class: ['keep', 'ignore', 'omit', same('name', 'pool', 's3Name', 'isClosed')],
+  // An adoption takes the store's list.
+  class: ['keep', 'reset', 'omit', same('name', 'pool', 's3Name', 'isClosed')],
   trash: ['keep', 'ignore', 'omit', { clockMs: 'same', retentionMs: ['keep', 'merge', 'restore'] }],
   schedule: ['keep', 'ignore', 'restore', {
     ...same('scheduleId', 'name', 'labels', 'all', 'groupBy', 'cron', 'timeZone'),

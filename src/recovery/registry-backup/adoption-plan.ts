@@ -8,6 +8,7 @@
 import type { VolumeId } from '../../base/index.ts';
 import {
   incarnationOf,
+  isMoveSnapshot,
   logOf,
   type Registry,
   type VolumeRecord,
@@ -68,7 +69,7 @@ function mergeBackups(backups: readonly Registry[], outdated: ReadonlyMap<number
     const base = outdated.get(backup.incarnation);
     for (const record of backup.records()) {
       const [earlier, before] = [backedUp.get(record.id), base?.recordById(record.id) ?? undefined];
-      if (isUntouched(record, before)) continue;
+      if (isUntouched(record, before) || isMoveSnapshot(record.name)) continue;
       if (earlier !== undefined && logOf(earlier) > logOf(record)) missed.set(record.id, earlier);
       backedUp.set(
         record.id,

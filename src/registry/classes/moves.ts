@@ -161,19 +161,20 @@ function checkMovable(state: State, record: VolumeRecord): void {
 }
 
 /** Returns the other snapshots of the same volume, which may have been removed. Includes those in the trash. */
-function snapshotsMovedWith(state: State, record: VolumeRecord): StoredVolume[] {
+export function snapshotsMovedWith(state: State, record: VolumeRecord): StoredVolume[] {
   const volume = record.kind === 'snapshot' ? record.originId : record.id;
   const ids = volume === null ? [] : state.indexes.byOrigin.ids(volume);
   return ids.flatMap((id) => (id === record.id ? [] : storedVolumeOf(state, id)));
 }
 
 /** A snapshot's own move ends when a move of its siblings replaces it. */
-function withClass({ class: _, move: __, ...record }: VolumeRecord, className: string | undefined): VolumeRecord {
+export function withClass(before: VolumeRecord, className: string | undefined): VolumeRecord {
+  const { class: _class, move: _move, sourceClass: _sourceClass, ...record } = before;
   return className === undefined ? record : { ...record, class: className };
 }
 
 /** Stores a changed move, without the former classes and the hidden snapshot that are no longer needed. */
-function putMove(state: State, volume: StoredVolume): VolumeRecord {
+export function putMove(state: State, volume: StoredVolume): VolumeRecord {
   const { formerClasses = [], ...record } = volume.record;
   const isNeeded = (below: Generation) =>
     record.openGenerations.some((open) => formerClasses.find((former) => open < former.below)?.below === below);

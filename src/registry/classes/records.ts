@@ -23,6 +23,11 @@ const MOVE_SNAPSHOT_PREFIX = '/move/';
 
 export const classOf = (record: Pick<VolumeRecord, 'class'>) => record.class ?? DEFAULT_CLASS;
 
+/** Returns true if the class takes new volumes. */
+export function isUsableClass({ classes }: { classes: ReadonlyMap<string, ClassRecord> }, name: string): boolean {
+  return name === DEFAULT_CLASS || (classes.has(name) && !classes.get(name)!.isClosed);
+}
+
 /** Returns the class in which a generation creates its objects. It never changes while the generation is open. */
 export function classOfGeneration(record: Classes, generation: Generation): string {
   return record.formerClasses?.find(({ below }) => generation < below)?.class ?? classOf(record);

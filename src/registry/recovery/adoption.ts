@@ -3,8 +3,9 @@
  * store. Volume ids are kept because they name objects in the store. They cannot collide with ids of this incarnation.
  */
 import { type Epoch, PAST_FEATURES } from '../../base/index.ts';
+import { inheritClass } from '../classes/classes.ts';
 import { command } from '../command.ts';
-import { refusal } from '../lookup.ts';
+import { originOf, refusal } from '../lookup.ts';
 import { checkBlockSize, checkSize, checkTime } from '../names.ts';
 import { hiddenSnapshotEpoch, OBJECT_INDEX_NAME } from '../object-index.ts';
 import { gcRecord, type StoredVolume, type VolumeRecord, volumeRecord } from '../records.ts';
@@ -64,8 +65,12 @@ export const adoptionCommands = {
         zeroFromBytes: null,
         ...(volume.kind === 'volume' && countReset(state.level, volume, first)),
       };
-      const { writers: _, ...adopted } = volume;
-      return state.putVolume({ record: { ...adopted, ...unused, epoch, clean: isSnapshot }, acquired: null });
+      const { writers: _writers, class: recorded, move: _move, formerClasses: _former, ...adopted } = volume;
+      // A snapshot has the class of its volume, which may have been moved since the recovery.
+      const origin = isSnapshot ? originOf(state, volume) : null;
+      const className = inheritClass(state, origin === null ? recorded : undefined, origin);
+      const record = { ...adopted, ...unused, epoch, clean: isSnapshot, ...(className && { class: className }) };
+      return state.putVolume({ record, acquired: null });
     },
     PAST_FEATURES.recovery,
   ),

@@ -12,6 +12,7 @@ import { withoutOwner } from '../ownership/ownerships.ts';
 import { counter, gcRecord, type VolumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
 import { countReset } from '../volumes/writers.ts';
+import { dropMoves } from './classes.ts';
 
 export { INCARNATION_RANGE, incarnationOf };
 
@@ -38,6 +39,7 @@ export const recoveryCommands = {
       if (incarnation > LAST_INCARNATION) throw refusal('invalid-argument', `there is no incarnation ${incarnation}`);
       const first = incarnation * INCARNATION_RANGE;
       state.skipNumbersTo(first);
+      dropMoves(state);
       for (const { id } of state.indexes.nameOrder.records()) {
         const volume = state.volume(id);
         if (volume === undefined || volume.record.kind === 'snapshot') continue;

@@ -5,7 +5,8 @@
  */
 
 import { z } from 'zod';
-import { FEATURES, PAST_FEATURES, type VolumeId } from '../../base/index.ts';
+import { DEFAULT_CLASS, FEATURES, PAST_FEATURES, type VolumeId } from '../../base/index.ts';
+import { isUsableClass } from '../classes/records.ts';
 import { command } from '../command.ts';
 import { refusal, volumeOf } from '../lookup.ts';
 import { checkTime, quote } from '../names.ts';
@@ -256,7 +257,7 @@ export const standbyCommands = {
       return records.map(({ id: snapshotId, replica: { settings } }, place) => {
         const clone = volumeCommands.clone.execute(
           state,
-          { snapshotId, name: names[place]!, sizeBytes: null, createdAt },
+          { snapshotId, name: names[place]!, sizeBytes: null, createdAt, class: localClassOf(state, settings) },
           term,
         );
         // The guests of a drill share the disks that the real ones share.
@@ -303,19 +304,27 @@ export const standbyCommands = {
       const record = currentReplica(state, volume.id);
       checkSettings(state, volume);
       const { name, createdAt } = volume;
+      const { settings } = record.replica;
+      const className = localClassOf(state, settings);
       const { id } = volumeCommands.clone.execute(
         state,
-        { snapshotId: record.id, name, sizeBytes: null, createdAt },
+        { snapshotId: record.id, name, sizeBytes: null, createdAt, class: className },
         term,
       );
       setState(state, record, 'promoted');
       const clone = volumeOf(state, id);
-      state.putVolume({ ...clone, record: { ...clone.record, ...promotedLineage(state, record) } });
+      const lacking = settings.class !== undefined && settings.class !== className && { sourceClass: settings.class };
+      state.putVolume({ ...clone, record: { ...clone.record, ...promotedLineage(state, record), ...lacking } });
       return applySettings(state, { ...volume, id });
     },
     PAST_FEATURES.standby,
   ),
 };
+
+/** The class of the same name, else the default one. The replica itself may have an earlier class. */
+function localClassOf(state: State, { class: name = DEFAULT_CLASS }: Replica['settings']): string {
+  return isUsableClass(state, name) ? name : DEFAULT_CLASS;
+}
 
 /** Null leaves `clusterId` and `applied` as they are. The first cluster stays the followed one. */
 function applyReport(state: State, fields: Frozen<z.output<typeof report>>): Standby {

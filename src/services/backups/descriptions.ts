@@ -14,6 +14,8 @@ export function settingsOf(registry: Registry, record: VolumeRecord): VolumeSett
     limits,
     protected: record.protected === true,
     ...(record.manyWriters && { manyWriters: true }),
+    ...(record.class !== undefined && { class: record.class }),
+    ...(record.sourceClass !== undefined && { sourceClass: record.sourceClass }),
     access: [...access],
     ancestorIds: originId === null ? [] : [originId, ...ancestorIds].map(String),
     image,

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { onAbort, startJob } from '../../api/jobs/job.ts';
-import { ACCOUNT_LABEL, ArchipelagoError, supports, type VolumeId } from '../../base/index.ts';
+import { ACCOUNT_LABEL, ArchipelagoError, DEFAULT_CLASS, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { unixNbdUri } from '../../nbd/uri.ts';
@@ -14,6 +14,7 @@ import {
   type StagingSource,
   type VolumeRecord,
 } from '../../registry/index.ts';
+import { requestedClass } from '../classes/requested.ts';
 import { changeVolume } from '../volumes/changing.ts';
 import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
 import { isListed } from '../volumes/filters.ts';
@@ -43,8 +44,14 @@ export function restoreSessionHandlers(cluster: ClusterAccess, options: Options,
     const source = await resolveSource(cluster, options, request, signal);
     // Under its own name, a Ganeti provider or an NBD client of this node would find the incomplete volume.
     const name = `archipelago-restore-${randomBytes(8).toString('hex')}`;
+    // The source only lends blocks, and must not pass its class on.
+    const given = await requestedClass(
+      cluster,
+      volume.class ?? (registry.classes.size > 0 ? DEFAULT_CLASS : undefined),
+    );
+    const fields = { hasOrigin, image, source, name, ...given };
     const stream = await imports.beginWith(name, 'restore', (importer) =>
-      cluster.propose({ type: 'stageVolume', hasOrigin, image, source, name, importer, createdAt: cluster.now() }),
+      cluster.propose({ type: 'stageVolume', ...fields, importer, createdAt: cluster.now() }),
     );
     stream.job.target = volume.name;
     return stream;

@@ -11,4 +11,6 @@ export const CLASS_EVENTS = {
   recordMove: null,
   endMove: null,
   dropMoveSnapshots: null,
+  adoptClasses: null,
+  adoptClass: null,
 } satisfies Partial<Describers>;

@@ -16,7 +16,7 @@
  */
 
 import { isDeepStrictEqual } from 'node:util';
-import { ArchipelagoError, pause, SerialQueue, supports } from '../../base/index.ts';
+import { ArchipelagoError, DEFAULT_CLASS, pause, SerialQueue, supports } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import {
@@ -122,7 +122,7 @@ export class FollowerHost {
   }
 
   private handlers(signal: AbortSignal): Handlers<StandbyParent> {
-    const { cluster, clusterId } = this.options;
+    const { cluster, clusterId, request } = this.options;
     const progressed = () => {
       if (this.progressedMs !== null) this.progressedMs = cluster.clock.nowMs();
     };
@@ -138,8 +138,8 @@ export class FollowerHost {
         return this.report(report);
       },
       // A store that does not respond fails the transfer itself.
-      measureStore: () =>
-        this.options.request('storeStatus', {}).then(
+      measureStore: ({ className: name }) =>
+        (name === DEFAULT_CLASS ? request('storeStatus', {}) : request('classStatus', { name })).then(
           ({ availableBytes }) => availableBytes,
           () => null,
         ),
@@ -187,6 +187,7 @@ export class FollowerHost {
       partials,
       acceptedPromotionIds,
       ownScheduleNames: Array.from(registry.schedules.values(), ({ name }) => name),
+      classNames: [...registry.classes.values()].flatMap(({ name, isClosed }) => (isClosed ? [] : name)),
     };
   }
 
@@ -230,11 +231,11 @@ export class FollowerHost {
   }
 }
 
-/** The followed cluster may have a higher level. Once this one has it too, the next run supplies the setting. */
+/** The followed cluster may have a higher level. Once this one has it too, the next run supplies the settings. */
 function fitToLevel<Of extends Command>(command: Of, level: number): Of {
   if (supports(level, 'oneWriter') || (command.type !== 'recordReplica' && command.type !== 'checkpointReplica'))
     return command;
-  const { manyWriters: _, ...settings } = command.replica.settings;
+  const { manyWriters: _manyWriters, class: _class, ...settings } = command.replica.settings;
   return { ...command, replica: { ...command.replica, settings } };
 }
 

@@ -41,6 +41,8 @@ export interface PassState {
   /** The promotions that a failback has reversed. */
   readonly acceptedPromotionIds: readonly string[];
   readonly ownScheduleNames: readonly string[];
+  /** The storage classes that take new volumes, besides the default one. */
+  readonly classNames: readonly string[];
 }
 
 export interface PassReport {
@@ -84,8 +86,8 @@ const STANDBY_PARENT = {
   hurry: jobMethod<None>(),
   finishPass: jobMethod<PassReport>(),
   propose: jobMethod<Extract<Command, { type: ReplicaCommand }>>(),
-  /** Returns the bytes that the store has available, or null if that is unknown. */
-  measureStore: jobMethod<None, number | null>(),
+  /** Returns the bytes that a storage class has available, or null if that is unknown. */
+  measureStore: jobMethod<{ className: string }, number | null>(),
   findRelatives: jobMethod<RelativeQuery, Relative[]>(),
   recordLineage: jobMethod<{ id: VolumeId; lineage: Lineage }>(),
   /** Fails if the standby must not begin to follow an encrypted cluster. */

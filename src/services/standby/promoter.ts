@@ -134,7 +134,9 @@ export class Promoter {
   private async create({ record, plan: { labels }, item }: PromotionStep): Promise<void> {
     const { cluster } = this;
     const { id, replica, root, sizeBytes } = record;
-    const { clusterId, volumeId, backup, settings } = replica;
+    const { clusterId, volumeId, backup } = replica;
+    // The registry takes the class from the replica.
+    const { class: _, ...settings } = replica.settings;
     const account = labels[ACCOUNT_LABEL];
     const tenant = account === undefined ? null : await this.claim(account, settings.accountId!, false);
     if (tenant?.state === 'conflict') throw new ArchipelagoError('exists', `account '${account}': ${tenant.problem}`);

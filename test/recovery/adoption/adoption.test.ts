@@ -164,6 +164,7 @@ class Lost {
       readCopies: () => readCopies(store.backups),
       keptSnapshots: (query: KeptSnapshotQuery) => keptSnapshotsOf(store, query),
       listLogs: () => listLogs(store),
+      storeClasses: () => null,
       epochOf: ({ id }: { id: VolumeId }) => epochOf(store, id),
       blocksOf: (source: MapSource) => blocksOf(store, source),
     };

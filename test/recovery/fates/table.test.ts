@@ -38,6 +38,7 @@ const [OLDER, NEWER] = [sampleState(1), sampleState(2)];
 const EMPTY = [sampleEntry('counters', 1), sampleEntry('trash', 1)];
 /** The logs of the sample volumes, which have all been reverted. */
 const LOGS = [11, 12, 13, 14, 15, 21, 22, 23, 24, 25] as VolumeId[];
+const CLASSES = ['fast', 'cold'].map((name, place) => ({ id: place + 1, name, pool: name }));
 
 function fieldsOf(declaration: unknown, path: string[], outer?: Fate): { path: string[]; fate: Fate }[] {
   const [fate, fields] = Array.isArray(declaration) ? [declaration, declaration[3]] : [outer, declaration];
@@ -85,7 +86,7 @@ async function recovered(state: State, isConfirmed: boolean) {
 }
 
 /** Recovers from `base`, and runs `gc adopt` once the store has `newer`. All maps count as intact. */
-async function adopted(base: State, newer: State) {
+async function adopted(base: State, newer: State, storeClasses = CLASSES) {
   const cluster = await recovered(base, true);
   const { log, faults } = cluster;
   const before = log.last.entries;
@@ -93,6 +94,7 @@ async function adopted(base: State, newer: State) {
   const responses = {
     listLogs: LOGS,
     readCopies: await readCopies(faults.store.backups),
+    storeClasses,
     epochOf: 0,
     blocksOf: { blocks: 0, problem: null },
     keptSnapshots: { named: [], unknown: [] },
@@ -141,7 +143,7 @@ it('an adoption gives each field its fate', async () => {
   const [known, added, removed] = [
     await adopted(OLDER, NEWER),
     await adopted(EMPTY, NEWER),
-    await adopted(OLDER, EMPTY),
+    await adopted(OLDER, EMPTY, []),
   ];
   expectFates(1, (path) => {
     const hasNewer = ({ after }: typeof known) => isDeepStrictEqual(after(path), newer(path));
@@ -202,6 +204,11 @@ it('a site restore gives each field its fate', async () => {
     await run.succeed(run.cluster.start('n1'));
   }
   await raiseLevel(site);
+  const node = site.anyNode();
+  await site.succeed(node.propose({ type: 'addClass', name: 'cold', pool: 'cold' }));
+  vi.spyOn(node, 'requestForAdoption').mockImplementation(async (method, parameters) =>
+    method === 'storeClasses' ? CLASSES : node.request(method, parameters as never),
+  );
   for (const record of lost.registry.volumes()) lost.model.addDisk({ ...record, kind: 'volume' }, ZEROS);
   const withSecrets = (context: ObjectContext) => {
     vi.spyOn(context.target, 'isEncrypted', 'get').mockReturnValue(true);

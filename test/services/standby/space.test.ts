@@ -19,7 +19,7 @@ const groupOf = (id: string, ...sizes: number[]) =>
 /** The other groups have 100 MiB of data. Returns the refusal. */
 function refusalOf(group: Group, availableMib: number | null, inFlightMib = 0) {
   const request = async (method: string) => (method === 'measureStore' ? availableMib && availableMib * MIB : []);
-  const demand = { dataBytes: 140 * MIB, reserve: () => inFlightMib * MIB };
+  const demand = { classNames: [], dataBytes: new Map([['default', 140 * MIB]]), reserve: () => inFlightMib * MIB };
   return admit(group, new LocalCopies(request as never), demand, { request, clusterId: 'here' } as never).catch(
     (error: Error) => error,
   );

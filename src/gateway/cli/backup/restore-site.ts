@@ -5,6 +5,7 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import type { Result } from '../../../terminal/output.ts';
 import { warn } from '../../../terminal/output.ts';
 import type { CommandContext } from '../leaf.ts';
+import { checkedClass } from '../options/classes.ts';
 import { parseTime } from '../options/durations.ts';
 import { parseLabels } from '../options/labels.ts';
 import { repeatable } from '../options/repeated-options.ts';
@@ -24,6 +25,7 @@ export interface SiteRestoreOptions extends FromOptions {
   reuse?: string[];
   dryRun?: true;
   allowPlain?: true;
+  class?: string;
   withAccess?: true;
   withRevokedAccess?: true;
   replaceOlder?: true;
@@ -64,7 +66,8 @@ export async function runSiteRestore(call: CommandContext<SiteRestoreOptions>): 
   const selection = { all, account, path, newPath, recursive, versionId, labels: label && parseLabels({ label }) };
   const source = { at: at === undefined ? undefined : parseTime(at, '--at'), run, cluster };
   const access = { reuse, withAccess, withRevokedAccess, allowPlain: call.options.allowPlain };
-  const request = { ...selection, ...source, ...access, replaceOlder, dryRun, acceptLoss: iAcceptLoss };
+  const handling = { class: checkedClass(call.options.class), replaceOlder, dryRun, acceptLoss: iAcceptLoss };
+  const request = { ...selection, ...source, ...access, ...handling };
   parseScope(request);
   const result = await runOnTarget(call, call.options.from, 'restoreSite', request, dryRun ? 'Planning' : 'Restoring');
   warn(result.warnings);

@@ -6,6 +6,7 @@ import { warn } from '../../../terminal/output.ts';
 import { formatSize } from '../../../terminal/sizes.ts';
 import { visible } from '../../../terminal/text.ts';
 import type { CommandContext, LeafCommand } from '../leaf.ts';
+import { checkedClass, classOption } from '../options/classes.ts';
 import { warnOfUnknownAccounts } from '../options/unknown-accounts.ts';
 import { checkedName, forceNameOption } from '../options/volume-names.ts';
 import { progressOption } from '../transfer/commands.ts';
@@ -42,6 +43,7 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
       'restore damaged and missing chunks as zeros and list them; restore a backup of damaged data; ' +
         'salvage a damaged manifest; skip unreadable runs; let --replace-older delete objects that no backup has',
     ),
+    classOption('the one that the backup records'),
     allowPlainStoreOption(),
     forceNameOption(),
     asOfOption(),
@@ -74,8 +76,9 @@ export const restoreCommand = (): LeafCommand<RestoreFlags> => ({
 const misuse = (message: string) =>
   new ArchipelagoError('invalid-argument', message, { hint: 'see `archipelago backup restore --help`' });
 
-function optionsOf({ options: { account, withSettings, withAccess, iAcceptLoss, force, allowPlain } }: Call) {
-  return { account, withSettings, withAccess, acceptLoss: iAcceptLoss, force, allowPlain };
+function optionsOf({ options }: Call) {
+  const { account, withSettings, withAccess, iAcceptLoss: acceptLoss, force, allowPlain } = options;
+  return { account, withSettings, withAccess, acceptLoss, force, allowPlain, class: checkedClass(options.class) };
 }
 
 function restoreOne(call: Call): Promise<RestoredVolume> {

@@ -7,10 +7,11 @@ import { noSuchBackup } from '../../../backup/target/errors.ts';
 import { openDifferences } from '../../../backup/volumes/differences.ts';
 import { type HiddenVolume, type KnownContent, withHiddenVolume } from '../../../backup/volumes/hidden-volume.ts';
 import type { StoredDisk } from '../../../backup/volumes/reading.ts';
-import { ArchipelagoError, type VolumeId } from '../../../base/index.ts';
+import { ArchipelagoError, DEFAULT_CLASS, type VolumeId } from '../../../base/index.ts';
 import type { Replica, Standby } from '../../../registry/index.ts';
 import type { FollowerContext, ReplicaState } from '../methods.ts';
 import { type Copied, fillInSegments, openPartial, withChunkIndex } from './checkpoints.ts';
+import { followedClassOf, localClassOf } from './classes.ts';
 import type { LocalCopies } from './local-copies.ts';
 import type { Group, GroupMember } from './plan.ts';
 import { familyOf, isIntact, lineageOf, type Seed, seedOf, withSeed } from './seeds.ts';
@@ -25,6 +26,7 @@ interface Update extends GroupMember {
 
 export interface Application {
   readonly standby: Standby;
+  readonly classNames: readonly string[];
   /** Is kept up to date. */
   readonly copies: LocalCopies;
   /** Receives the data of a member that is not stored yet. */
@@ -87,8 +89,12 @@ async function readUpdate(
     image: _image,
     lineage: _lineage,
     predecessors: _predecessors,
-    ...settings
+    class: _class,
+    sourceClass: _sourceClass,
+    ...recorded
   } = description;
+  const className = followedClassOf({ header, description });
+  const settings = { ...recorded, ...(className !== undefined && { class: className }) };
   const source = { clusterId: header.clusterId, schedule, volumeId, backup: header.id, run: runIdOf(header)! };
   const data = {
     snapshotId,
@@ -109,10 +115,11 @@ async function withSnapshot(
   const { standby, copies, mustLast } = application;
   const { header, manifest, replica } = update;
   const { clock } = context;
+  const className = localClassOf(update, application.classNames);
   // A promotion would serve the damage as data.
   refuseSourceDamage(header);
   const inVolume = (start: Start, own: FollowerContext, fill: (hidden: HiddenVolume) => Promise<void>) =>
-    withStagedVolume(update, start, withProgress(update, application, own), async (hidden) => {
+    withStagedVolume(update, { ...start, className }, withProgress(update, application, own), async (hidden) => {
       await fill(hidden);
       const { snapshotId } = await hidden.snapshot();
       await hidden.complete();
@@ -166,7 +173,7 @@ interface Start {
 
 function withStagedVolume(
   { header, description, replica }: Update,
-  { seed, present }: Start,
+  { seed, present, className }: Start & { readonly className: string },
   context: FollowerContext,
   work: (hidden: HiddenVolume) => Promise<void>,
 ): Promise<void> {
@@ -174,7 +181,7 @@ function withStagedVolume(
   const source = seed && { snapshotId: seed.snapshotId };
   const staging = { source, hasOrigin: false, image: description.image, lastForeignId: replica.snapshotId };
   const body = { name: description.name, size: header.size, blockSize: header.blockSize, staging };
-  return withHiddenVolume(body, context, work, known);
+  return withHiddenVolume(className === DEFAULT_CLASS ? body : { ...body, class: className }, context, work, known);
 }
 
 function withProgress(member: GroupMember, { onRemaining }: Application, context: FollowerContext): FollowerContext {

@@ -23,6 +23,7 @@ import type { Standby } from '../../../registry/index.ts';
 import type { FollowerContext, PassReport, PassState, Successor } from '../methods.ts';
 import { yieldsTo } from '../successors.ts';
 import { lateGroupsOf } from './backlog.ts';
+import { groupByClass } from './classes.ts';
 import { LocalCopies } from './local-copies.ts';
 import {
   appliedRunOf,
@@ -34,6 +35,7 @@ import {
   idsOf,
   shortfallOf,
 } from './plan.ts';
+import { measureClasses } from './space.ts';
 import { SyncRequests } from './sync-requests.ts';
 import { PROBE_MS, type Scan, TargetWatch } from './target-watch.ts';
 import { type TransferStatus, Transfers } from './transfers.ts';
@@ -116,9 +118,11 @@ export class Follower {
     const { due, refusals } = await this.findDue(plan);
     const [conflict] = refusals.values();
     await this.updatePins(standby, scan, due);
-    const availableBytes = due.length === 0 ? null : await context.request('measureStore', {});
-    const dataBytes = dataBytesOf(plan?.groups.flat() ?? []);
-    transfers.schedule({ standby, groups: due, dataBytes, availableBytes }, isRequested);
+    const { classNames } = state;
+    const availableBytes = await measureClasses(due.flat(), classNames, context);
+    const followed = groupByClass(plan?.groups.flat() ?? [], classNames);
+    const dataBytes = new Map(Array.from(followed, ([className, members]) => [className, dataBytesOf(members)]));
+    transfers.schedule({ standby, groups: due, classNames, dataBytes, availableBytes }, isRequested);
     // From here on, the report shows one instant. A finished request must not come with the outcome from before it.
     const passes = requests.settle(standby, due);
     const isBusy = transfers.groups.length > 0;

@@ -14,6 +14,7 @@ import { ArchipelagoError, type ErrorBody } from '../../../base/index.ts';
 import type { LateGroup, Standby } from '../../../registry/index.ts';
 import { type FollowerContext, STALL_MS } from '../methods.ts';
 import { applyGroup } from './apply.ts';
+import { groupByClass, localClassOf } from './classes.ts';
 import { type Failure, failureOf, mayRetry } from './failures.ts';
 import type { LocalCopies } from './local-copies.ts';
 import { dataBytesOf, type Group, type GroupMember, idsOf } from './plan.ts';
@@ -33,17 +34,25 @@ interface Transfer {
   progressedMs: number;
   /** By volume id. */
   readonly doneBytes: Map<string, number>;
-  /** The space that a first copy needed in the store at its start. */
-  reservedBytes: number;
+  /** The space that a first copy needed in each storage class at its start. */
+  readonly reservedBytes: Map<string, number>;
 }
 
 export interface Workload {
   readonly standby: Standby;
   /** The groups whose replicas are missing or outdated. */
   readonly groups: readonly Group[];
-  /** The data of all followed volumes. */
-  readonly dataBytes: number;
-  readonly availableBytes: number | null;
+  /** The storage classes of this cluster. */
+  readonly classNames: readonly string[];
+  /** The data of all followed volumes, by class. */
+  readonly dataBytes: ReadonlyMap<string, number>;
+  readonly availableBytes: ReadonlyMap<string, number | null>;
+}
+
+/** Returns the free space of the fullest class of a group, or null if none reports it. */
+function availableFor(group: Group, { classNames, availableBytes }: Workload): number | null {
+  const known = group.flatMap((member) => availableBytes.get(localClassOf(member, classNames)) ?? []);
+  return known.length === 0 ? null : Math.min(...known);
 }
 
 export type TransferStatus = Pick<LateGroup, 'state' | 'doneBytes' | 'totalBytes' | 'problem' | 'retryAt'>;
@@ -104,7 +113,7 @@ export class Transfers {
       else if (retriesNow) failures.set(id, { ...failure, retryMs: nowMs });
     }
     const isReady = (group: Group) =>
-      idsOf(group).every((id) => mayRetry(failures.get(id), group, nowMs, workload.availableBytes));
+      idsOf(group).every((id) => mayRetry(failures.get(id), group, nowMs, availableFor(group, workload)));
     // The oldest replicas come first, so that none starves. Small first copies get the free space before large ones.
     const rankOf = (group: Group) =>
       copies.isFirstCopy(group) ? dataBytesOf(group) : copies.replicas.get(idsOf(group)[0]!)!.snapshotId;
@@ -192,14 +201,14 @@ export class Transfers {
     const ids = idsOf(group);
     const times = { startedMs: clock.nowMs(), progressedMs: clock.nowMs() };
     const isFirstCopy = copies.isFirstCopy(group);
-    const transfer: Transfer = { group, isFirstCopy, ...times, doneBytes: new Map(), reservedBytes: 0 };
+    const transfer: Transfer = { group, isFirstCopy, ...times, doneBytes: new Map(), reservedBytes: new Map() };
     for (const id of ids) running.set(id, transfer);
     try {
       await this.apply(transfer, workload);
       for (const id of ids) failures.delete(id);
     } catch (cause) {
       const previous = ids.map((id) => failures.get(id)).find(Boolean);
-      const failure = failureOf(cause, group, previous, { clock, availableBytes: workload.availableBytes });
+      const failure = failureOf(cause, group, previous, { clock, availableBytes: availableFor(group, workload) });
       for (const id of ids) {
         failures.set(id, failure);
         this.queue.delete(this.due.get(id) ?? group);
@@ -212,7 +221,7 @@ export class Transfers {
     if (!this.startQueued()) this.onDrained();
   }
 
-  private async apply(transfer: Transfer, { standby, dataBytes }: Workload): Promise<void> {
+  private async apply(transfer: Transfer, { standby, classNames, dataBytes }: Workload): Promise<void> {
     const { copies, context } = this;
     const { group, doneBytes } = transfer;
     const progressed = () => {
@@ -222,20 +231,21 @@ export class Transfers {
     const { target, link, clock } = context;
     const read = limitReads((...request) => link.inFlow(transfer, () => target.read(...request)), clock);
     const own = { ...context, target: { ...target, read }, onProgress: progressed };
-    const reserve = (bytes: number) => {
-      const others = this.transfers().reduce((sum, each) => sum + this.outstandingBytes(each), 0);
-      transfer.reservedBytes = bytes;
+    const reserve = (className: string, bytes: number) => {
+      const others = this.transfers().reduce((sum, each) => sum + this.outstandingBytes(each, className), 0);
+      transfer.reservedBytes.set(className, bytes);
       return others;
     };
-    if (transfer.isFirstCopy) await admit(group, copies, { dataBytes, reserve }, own);
+    if (transfer.isFirstCopy) await admit(group, copies, { classNames, dataBytes, reserve }, own);
     const onRemaining = ({ header }: GroupMember, bytes: number) =>
       doneBytes.set(header.volumeId, Math.max(0, header.dataBytes - bytes));
-    await applyGroup(group, { standby, copies, onRemaining }, own);
+    await applyGroup(group, { standby, classNames, copies, onRemaining }, own);
   }
 
-  private outstandingBytes({ group, reservedBytes }: Transfer): number {
-    const statuses = idsOf(group).flatMap((id) => this.statusOf(id) ?? []);
+  private outstandingBytes({ group, reservedBytes }: Transfer, className: string): number {
+    const members = groupByClass(group, this.workload!.classNames).get(className) ?? [];
+    const statuses = idsOf(members).flatMap((id) => this.statusOf(id) ?? []);
     const remaining = statuses.reduce((sum, { doneBytes, totalBytes }) => sum + totalBytes - doneBytes, 0);
-    return Math.min(reservedBytes, remaining);
+    return Math.min(reservedBytes.get(className) ?? 0, remaining);
   }
 }
