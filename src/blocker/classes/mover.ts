@@ -4,8 +4,9 @@
  * Terms: a *run* is one attempt of a move, and its *stamp* exceeds those of all earlier runs and every owner's epoch.
  * A run may pause at any point, and continue after later runs have finished.
  *
- * Invariant: a run deletes a copy only after it has stamped another, and the store refuses to delete a copy with a
- * higher stamp. The copy with the highest stamp can thus be deleted only by a run that has left one elsewhere.
+ * Invariant: a run deletes a copy only after another has had its stamp or a higher one, and the store refuses to delete
+ * a copy with a higher stamp. The copy with the highest stamp can thus be deleted only by a run that has left one
+ * elsewhere.
  */
 import { ArchipelagoError, BufferPool, type Generation, Semaphore } from '../../base/index.ts';
 import { dataRanges } from '../ranges.ts';
@@ -26,6 +27,8 @@ export type MoveOutcome =
 
 /** Resolves when this many bytes may be written. */
 export type Admit = (bytes: number) => Promise<void>;
+
+const isOvertaken = (error: unknown) => error instanceof ArchipelagoError && error.code === 'stale-epoch';
 
 export class Mover<Of extends Pool = Pool> {
   private readonly placement: Placement<Of>;
@@ -58,7 +61,7 @@ export class Mover<Of extends Pool = Pool> {
         if (outcome !== null) return outcome;
       }
     } catch (error) {
-      if (error instanceof ArchipelagoError && error.code === 'stale-epoch') return { kind: 'overtaken' };
+      if (isOvertaken(error)) return { kind: 'overtaken' };
       throw error;
     }
     const what = `object ${name.generation}/${name.index}`;
@@ -102,12 +105,18 @@ export class Mover<Of extends Pool = Pool> {
   private async dropDuplicate(name: ObjectName, source: Of, sizeBytes: number): Promise<boolean> {
     const { placement, target, stamp } = this;
     const [comparison] = await Promise.all([this.compare(name, source, sizeBytes), placement.confirmOpen(target)]);
-    if (comparison === 'equal') await source.remove(name, stamp);
+    if (comparison === 'equal') await source.remove(name, stamp).catch((error) => this.retreat(name, error));
     if (comparison === 'different' && (await source.stamp(name, stamp))) {
       await placement.confirmOpen(source);
       await target.remove(name, stamp);
     }
     return comparison === 'equal';
+  }
+
+  /** If the source's copy has a higher stamp, this run's is the duplicate. It stays if a later run has stamped it. */
+  private async retreat(name: ObjectName, error: unknown): Promise<never> {
+    if (isOvertaken(error)) await this.target.remove(name, this.stamp);
+    throw error;
   }
 
   private async compare(name: ObjectName, source: Of, sizeBytes: number): Promise<'equal' | 'different' | 'changed'> {
