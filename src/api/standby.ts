@@ -51,6 +51,10 @@ const standbySummary = (z: Zod) =>
       .boolean()
       .optional()
       .describe('the followed store is encrypted, and this one is plain without `allowPlain`'),
+    missingClasses: z
+      .array(z.string())
+      .optional()
+      .describe('the storage classes of followed volumes that this cluster lacks, if any; since 0.8.0'),
     behind: z
       .object({
         groups: z.array(lateGroup(z)).describe('at most 50, first copies first'),

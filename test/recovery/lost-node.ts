@@ -21,8 +21,8 @@ import { NOON } from '../registry/harness.ts';
 export const GEOMETRY = { sizeBytes: 1 << 22, blockSizeBytes: 1 << 22 };
 export const DATA = new Uint8Array(4096).fill(7);
 
-export async function setUp() {
-  const cluster = new Cluster({ collectsByItself: false });
+export async function setUp({ hasClasses = false } = {}) {
+  const cluster = new Cluster({ collectsByItself: false, hasClasses });
   const run = new Run(cluster);
   const node = cluster.newName();
   onTestFinished(() => cluster.kill(node));

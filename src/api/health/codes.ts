@@ -57,6 +57,7 @@ export const HEALTH_CODES = {
   'standby-failing': code('Standby failing', 'warning'),
   'standby-lagging': code('Standby lagging', 'warning'),
   'standby-unencrypted': code('The standby is not encrypted', 'warning'),
+  'standby-class-missing': code('The standby lacks a storage class', 'warning'),
   'standby-name-conflict': code('Name conflict at the standby', 'warning'),
   'promotion-unfinished': code('The promotion is not finished', 'warning'),
   'schedule-failing': code('Schedule failing', 'warning'),

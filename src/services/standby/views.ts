@@ -3,6 +3,7 @@ import type { StandbySummary, StandbyView } from '../../api/standby.ts';
 import {
   currentReplicas,
   isBackupBase,
+  isUsableClass,
   type Registry,
   type ReplicaRecord,
   replicasOf,
@@ -35,6 +36,7 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
   // The clock of the primary may be ahead.
   const lagMs = applied && Math.max(0, wallMs - Math.min(Date.parse(applied.startedAt), Date.parse(applied.appliedAt)));
   const all = promotion === null ? [] : registry.replicas();
+  const missingClasses = promotion === null ? findMissingClasses(registry, standby) : [];
   return {
     state: promotion === null ? 'following' : 'promoted',
     ...{ target: target.location, targetId: target.id, schedule, sourceClusterId: clusterId, problem },
@@ -46,6 +48,7 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
     ...(standby.awaitsConfirmation && { awaitsConfirmation: true }),
     bytesPerSecond: standby.bytesPerSecond ?? null,
     ...(standby.exposesSource && !target.allowPlain && { exposesSource: true }),
+    ...(missingClasses.length > 0 && { missingClasses }),
     ...(promotion === null && { behind: behindOf(registry, standby, wallMs) }),
     promotion: promotion && {
       promotedAt: promotion.promotedAt,
@@ -54,6 +57,11 @@ export function standbySummary(registry: Registry, wallMs: number): StandbySumma
       volumesWithoutBackup: replicasOf(all, standby).filter((record) => awaitsBackup(registry, record)).length,
     },
   };
+}
+
+function findMissingClasses(registry: Registry, standby: Standby): string[] {
+  const followed = replicasOf(registry.replicas(), standby).flatMap(({ replica }) => replica.settings.class ?? []);
+  return [...new Set(followed)].filter((name) => !isUsableClass(registry, name)).sort();
 }
 
 function behindOf(registry: Registry, standby: Standby, wallMs: number): StandbySummary['behind'] {

@@ -101,6 +101,7 @@ const PRESENTATIONS: Readonly<Record<HealthCode, Presentation>> = {
   'schedule-superseded': { check: 'schedules', reason: 'Two sites may run the same guests.' },
   'standby-failing': STANDBY,
   'standby-lagging': STANDBY,
+  'standby-class-missing': { ...STANDBY, reason: 'The default pool may be too small or too slow for those volumes.' },
   'standby-unencrypted': { ...STANDBY, reason: 'Readers of this store see all data of the followed cluster.' },
   'standby-name-conflict': { check: 'schedules', reason: 'A takeover would lack these volumes.' },
   'promotion-unfinished': { check: 'schedules' },

@@ -237,6 +237,14 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
   ['warning standby-failing', 'the disk has failed', standby({ problem: ERROR })],
   ['warning standby-lagging', day(-1), standby({ lagging: true })],
   ['warning standby-unencrypted', 'in a plain store', standby({ exposesSource: true })],
+  [
+    'warning standby-class-missing',
+    'class cold',
+    {
+      ...standby({ missingClasses: ['cold'] }),
+      cluster: { ...HEALTHY.cluster, store: { ...HEALTHY.cluster.store, kind: 'rados' } },
+    },
+  ],
   ['warning standby-name-conflict', 'volume db', { standbyConflicts: [{ name: 'db' }] }],
   ['warning replaced-volume-in-use', 'volume db-old has', { replacedInUse: [{ name: 'db-old' }] }],
   ['warning promotion-unfinished', 'no record', promoted({ recorded: false })],

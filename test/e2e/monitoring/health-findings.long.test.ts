@@ -25,7 +25,7 @@ import {
   UNFINISHED_UPGRADE,
 } from '../support/health/member-faults.ts';
 import { NODE_FAULTS } from '../support/health/node-faults.ts';
-import { STANDBY_FAULTS } from '../support/health/standby-faults.ts';
+import { MISSING_CLASS, STANDBY_FAULTS } from '../support/health/standby-faults.ts';
 import {
   failedWriteBack,
   KEY_FAULTS,
@@ -151,7 +151,7 @@ requireTools(['root', 'faketime', 'chattr', ...DISK_TOOLS])('health findings of 
 });
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
-  testFaults([MISSING_MANAGER, LOST_BASE_BLOCK, MISSING_CACHE_DISK, KILLED_OSD], () =>
+  testFaults([MISSING_MANAGER, LOST_BASE_BLOCK, MISSING_CACHE_DISK, MISSING_CLASS, KILLED_OSD], () =>
     startCluster({ store: 'rados', nodes: 1 }),
   ),
 );

@@ -37,6 +37,28 @@ it('admits a whole group only if it leaves space for the others', async () => {
   expect([49, 50].map((available) => mayRetry(failure, group, 0, available * MIB))).toEqual([false, true]);
 });
 
+it('checks the space of each class, and of the default one for a class that is missing', async () => {
+  const available: Record<string, number> = { default: 10 * MIB, cold: 40 * MIB };
+  const request = async (method: string, { className }: { className: string }) =>
+    method === 'measureStore' ? available[className] : [];
+  const demand = {
+    classNames: ['cold'],
+    dataBytes: new Map([
+      ['default', 10 * MIB],
+      ['cold', 40 * MIB],
+    ]),
+    reserve: () => 0,
+  };
+  const admitted = (sizes: number[], classes: (string | undefined)[]) => {
+    const group = groupOf('a', ...sizes);
+    for (const [place, { description }] of group.entries()) Object.assign(description, { class: classes[place] });
+    return admit(group, new LocalCopies(request as never), demand, { request, clusterId: 'here' } as never);
+  };
+  await admitted([10, 40], [undefined, 'cold']);
+  await expect(admitted([10, 41], [undefined, 'cold'])).rejects.toThrow("the class 'cold' has 40M available");
+  await expect(admitted([11], ['far'])).rejects.toThrow('it has 10M available');
+});
+
 it.each([
   ['io-error', [5, 10, 20], 900, false],
   ['corrupt', [300, 600, 1200], 3600, true],

@@ -41,7 +41,7 @@ export class Cluster {
   /** Clusters that run at the same time share `time`. */
   constructor(settings: Settings, time = new Time()) {
     this.time = time;
-    this.faults = new FaultyStore(settings.isEncrypted, settings.logging);
+    this.faults = new FaultyStore(settings.isEncrypted, settings.logging, settings.hasClasses);
     this.logBudgets = settings.logging && new LogBudgets(settings.logging);
     this.settings = settings;
     this.lags = settings.lagSeed === undefined ? null : new Prng(settings.lagSeed);

@@ -20,6 +20,8 @@ export interface Settings {
   /** With it, volumes have write logs. */
   readonly logging?: Logging;
   readonly isEncrypted?: boolean;
+  /** The store can have storage classes. */
+  readonly hasClasses?: boolean;
   readonly clusterId?: string;
 }
 

@@ -19,7 +19,7 @@ export interface StoredLog {
 
 export class FaultyStore {
   /** The driver. It has ciphertext if the store is encrypted. */
-  readonly store: NodeStore = openMemoryStore();
+  readonly store: NodeStore;
   /** The store as a node reads it, without a cache. */
   readonly plaintext: NodeStore;
   /** True: it behaves like RADOS, where every acknowledged write is durable. False: like the file store. */
@@ -29,14 +29,16 @@ export class FaultyStore {
   /** Writes of registry backups fail with an I/O error, so the backup in the store becomes stale. */
   refusesBackups = false;
   /** Writes a part of a registry backup whatever the faults. */
-  readonly replacePart = this.store.backups.writePart;
+  readonly replacePart: NodeStore['backups']['writePart'];
 
   /** While it is set, the appends of the owner with this epoch to this log are queued here. */
   slowJournal: { readonly volume: VolumeId; readonly epoch: Epoch; readonly appends: (() => void)[] } | null = null;
   private readonly caches: ObjectCache[] = [];
 
-  constructor(isEncrypted = false, logging?: Logging) {
-    const { store } = this;
+  constructor(isEncrypted = false, logging?: Logging, hasClasses = false) {
+    const store = openMemoryStore({ hasClasses });
+    this.store = store;
+    this.replacePart = store.backups.writePart;
     if (logging) store.measureLogSpace = async () => logSpaceOf(logging, this.fullFor !== null);
     const [takeOver, writeBlock] = [store.takeOver.bind(store), store.writeBlock.bind(store)];
     store.takeOver = async (...parameters) => {

@@ -1,11 +1,11 @@
 /** The health rules for a standby, and for a primary whose standby was promoted. */
-import { plural } from '../../../base/index.ts';
+import { plural, shortList } from '../../../base/index.ts';
 import type { StandbySummary } from '../../standby.ts';
 import { describeBehind } from '../../text/late-groups.ts';
 import type { HealthFacts } from '../facts.ts';
 import { argumentOf, problemOf, type RuleResults, sentenceOf, subjectOf } from '../problem.ts';
 
-export function checkStandby({ standby, schedules, dormantScheduleIds = [] }: HealthFacts): RuleResults {
+export function checkStandby({ standby, schedules, cluster, dormantScheduleIds = [] }: HealthFacts): RuleResults {
   const all = schedules === 'failed' ? [] : schedules;
   const superseded = all.filter(({ id, supersededBy }) => supersededBy && !dormantScheduleIds.includes(id));
   return [
@@ -18,6 +18,8 @@ export function checkStandby({ standby, schedules, dormantScheduleIds = [] }: He
         `\`archipelago schedule resume ${argumentOf(superseded, 'NAME')} --force\`.`,
     })),
     ...(standby?.state === 'following' ? checkFollowing(standby) : []),
+    // A directory cannot have classes.
+    cluster.store.kind === 'rados' && checkClasses(standby?.missingClasses ?? []),
     standby !== undefined && checkPromotion(standby),
   ];
 }
@@ -51,6 +53,19 @@ function checkFollowing(summary: StandbySummary): RuleResults {
           : "Check `archipelago standby status` here, and the schedule's target and runs at the primary.",
     },
   ];
+}
+
+function checkClasses(missing: readonly string[]): RuleResults[number] {
+  return (
+    missing.length > 0 && {
+      code: 'standby-class-missing',
+      message:
+        `The standby lacks the storage ${missing.length === 1 ? 'class' : 'classes'} ${shortList(missing)}, and keeps ` +
+        "the followed volumes of that class in the class 'default'.",
+      hint: `Run \`archipelago class create ${missing[0]} --pool POOL\`. New data and promoted volumes then use it.`,
+      keys: () => [...missing],
+    }
+  );
 }
 
 function checkPromotion({ promotion, problem }: StandbySummary): RuleResults[number] {

@@ -1,9 +1,12 @@
 /** Faults of a standby and of its primary. Each starts the other site itself. */
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
+import { createClassPools } from '../../../../chaos/ceph/class-pools.ts';
+import { CLASS_POOLS } from '../../../../chaos/ceph/cluster.ts';
 import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { REPLACED_LABEL } from '../../../../src/base/index.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
+import { sharedCeph } from '../ceph.ts';
 import { temporaryDirectory } from '../clients.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
 import { LAUNCHER } from '../processes.ts';
@@ -19,6 +22,22 @@ async function startMirror(primary: Cluster): Promise<string> {
   await mirror(primary, target);
   return target;
 }
+
+/** The standby must be on Ceph. */
+export const MISSING_CLASS: Fault = {
+  name: 'a standby without the class of a followed volume',
+  findings: { 'standby-class-missing': 'warning' },
+  async cause(cluster) {
+    const [primary, target] = [await startCluster({ store: 'rados', nodes: 1 }), `${temporaryDirectory()}/target`];
+    await createClassPools(await sharedCeph(), CLASS_POOLS.spare);
+    const addClass = (site: Cluster) => site.json('class', 'create', 'far', '--pool', CLASS_POOLS.spare);
+    await addClass(primary);
+    await primary.json('volume', 'create', 'db', '--size', '1M', '--label', `site=${MIRROR}`, '--class', 'far');
+    await mirror(primary, target);
+    await follow(cluster, target);
+    return () => addClass(cluster);
+  },
+};
 
 export const STANDBY_FAULTS: readonly Fault[] = [
   {
