@@ -8,6 +8,7 @@ import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import type { Registry } from '../../src/registry/registry.ts';
 import { anyCharacter } from '../support/arbitrary-text.ts';
+import { CLASS_TYPES, classCommandFor, isClassType } from './classes/arbitrary.ts';
 import { creation, definition, epoch, generation, hashOf, id, life, MIB, NOON } from './harness.ts';
 import { isStandbyType, STANDBY_TYPES, standbyCommandFor } from './standby/arbitrary.ts';
 
@@ -489,6 +490,7 @@ const TYPES: [Command['type'], number][] = [
   ['recordHealing', 1],
   ['dropCaches', 1],
   ...STANDBY_TYPES.map((type) => [type, 2] as [typeof type, number]),
+  ...CLASS_TYPES.map((type) => [type, 3] as [typeof type, number]),
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
@@ -550,6 +552,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
   const livenessEpoch = life(Math.max(0, (registry.node(node)?.livenessEpoch ?? 0) + intent.livenessError));
   const name = NAMES[intent.name] ?? 'v';
   const sizeBytes = intent.size * MIB;
+  if (isClassType(type)) return classCommandFor(type, flag, target);
   if (isStandbyType(type)) return standbyCommandFor(type, { volume, name, flag, scheduleId: RUN.scheduleId }, registry);
   switch (type) {
     case 'startNode':
@@ -1035,7 +1038,8 @@ export function publication<Fields>(fields: Fields) {
   return { ...unset, labels: {}, protected: false, access: [], createdAt: NOON, ...fields };
 }
 
-function isFor(type: Command['type'], { hold, revoked, kind, owner }: VolumeRecord): boolean {
+function isFor(type: Command['type'], { hold, revoked, kind, owner, move }: VolumeRecord): boolean {
+  if (type !== 'beginMove' && isClassType(type)) return move?.state === 'running';
   if (type === 'revoke' || type === 'unlock') return hold?.mode === 'locked';
   if (type === 'keepPublishedSnapshot') return kind === 'table';
   if (['openUploads', 'closeGenerations', 'keepSnapshot', 'dropSnapshots', 'dropUnnamed'].includes(type))
