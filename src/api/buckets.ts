@@ -1,5 +1,5 @@
-/** Operations that list the buckets and objects of an account. Their names are tenant data, so only admins see them. */
-import { accountName, timestamp } from './fields.ts';
+/** Operations on the buckets and objects of an account. Their names are tenant data, so only admins see them. */
+import { accountName, className, timestamp } from './fields.ts';
 import type { Infer, Operations, Zod } from './operation.ts';
 
 /** A page and one row of lookahead must fit into one response of the object index. */
@@ -47,6 +47,9 @@ const pageQuery = (z: Zod) => ({
 const next = (z: Zod) => z.string().nullable().describe('null on the last page; an earlier page may be short or empty');
 const params = (z: Zod) => z.strictObject({ account: accountName(z) });
 
+const bucketClassView = (z: Zod) =>
+  z.object({ account: z.string(), bucket: z.string(), class: z.string().describe('the default for new objects') });
+
 export const bucketOperations = {
   listBuckets: {
     route: 'GET /v1/accounts/:account/buckets',
@@ -69,5 +72,21 @@ export const bucketOperations = {
         ...pageQuery(z),
       }),
     response: (z) => z.object({ entries: z.array(objectEntryView(z)), next: next(z) }),
+  },
+  getBucketClass: {
+    route: 'GET /v1/accounts/:account/bucket-class',
+    summary: "Show the storage class of a bucket's new objects; since 0.8.0",
+    role: 'admin',
+    params,
+    query: (z) => z.strictObject({ bucket: nameText(z).min(1) }),
+    response: bucketClassView,
+  },
+  setBucketClass: {
+    route: 'PUT /v1/accounts/:account/bucket-class',
+    summary: "Set the storage class of a bucket's new objects; existing objects keep theirs; since 0.8.0",
+    role: 'admin',
+    params,
+    body: (z) => z.strictObject({ bucket: nameText(z).min(1), class: className(z) }),
+    response: bucketClassView,
   },
 } as const satisfies Operations;

@@ -28,7 +28,7 @@ import { method, type None } from '../rpc/index.ts';
 import { ESSENTIAL } from './protocol.ts';
 
 /** A snapshot in a listing. */
-export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt'>;
+export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt' | 'class'>;
 export type SnapshotTotals = Omit<ListedContainer, 'name'>;
 /** A shorter page is the last one. */
 export const SNAPSHOTS_PER_PAGE = 4000;

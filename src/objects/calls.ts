@@ -7,6 +7,7 @@ import type { Publisher } from '../registry/index.ts';
 import type { BackupCalls } from './backup/calls.ts';
 import { type BucketCalls, REPEATABLE_BUCKET_CALLS } from './buckets/calls.ts';
 import type { AttributeChange } from './core/attributes.ts';
+import type { Classified } from './core/classes.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { MetadataChange } from './core/copies.ts';
 import type { HashmapSubject } from './core/hashmaps.ts';
@@ -80,7 +81,7 @@ export type Refusal =
   | ('nothing-to-publish' | 'public-folder')
   /** The share or the token that allowed the request no longer does. */
   | 'revoked'
-  /** The container's policy is not the one that authorized the request. */
+  /** The container's policy is not the one that authorized the request, or `assumesDefaultClass` was wrong. */
   | 'policy-changed'
   /** A block that the request wanted to share is no longer where it was found. */
   | 'stale-source'
@@ -108,7 +109,7 @@ export interface ListedContainer {
   readonly createdAtMs?: number;
 }
 
-export interface ListedObject {
+export interface ListedObject extends Classified {
   readonly name: string;
   readonly bytes: number;
   readonly etag: string;
@@ -134,7 +135,7 @@ export interface PackedList {
 }
 
 /** The commit of an upload or a copy. It may be retried after a lost response, and is applied once. */
-export interface Commit extends ObjectKey {
+export interface Commit extends ObjectKey, Classified {
   /** A new, unique id. */
   readonly upload: string;
   /** The generation of the object's blocks. An object without blocks has one too. */
@@ -152,6 +153,8 @@ export interface Commit extends ObjectKey {
   readonly needsShare?: true | 'own';
   /** The revision of the container's policy when the request was authorized. Absent for no policy. */
   readonly policyRevision?: string;
+  /** The gateway has not looked up the container, which must have no class. */
+  readonly assumesDefaultClass?: true;
   /** It takes effect together with the object. */
   readonly sharing?: SharingChange;
   /** The object takes the tags of the one that it replaces, if there is one. */
@@ -192,6 +195,7 @@ export interface UploadCommit extends Commit, NewContent, Pick<ObjectRecord, 'sl
   readonly contentType: string;
 }
 
+/** If it names a class, the source must be in it. */
 export interface CopyCommit extends Commit, MetadataChange {
   readonly from: ObjectKey;
   /** The default is the current object. */
@@ -218,7 +222,8 @@ export interface Committed extends VersionFields {
   readonly modifiedAtMs: number;
 }
 
-export interface ContainerChange extends AccessFence, CopiedChange {
+/** Without a class, the container keeps its own. */
+export interface ContainerChange extends AccessFence, CopiedChange, Classified {
   readonly account: string;
   readonly container: string;
   /** An empty value removes a header. */
@@ -335,11 +340,20 @@ export interface PieceCalls {
   }): Promise<Refused | null>;
   /** Returns the page with the byte at `offset`. Fails with `not-found` if there is none. */
   pieces(request: { readonly list: string; readonly offset: number }): Promise<PiecePage>;
-  /** Finds a block of any account. Only a caller that has the content itself may use the result. */
-  findBlock(request: { readonly account: string; readonly sha256: string }): Promise<HeldBlock | null>;
+  /** Finds a block of any account in one class. Only a caller that has the content itself may use the result. */
+  findBlock(
+    request: Classified & {
+      readonly account: string;
+      readonly sha256: string;
+      /** Asks for a copy with which to heal this block. Any class will do. */
+      readonly damaged?: ObjectName;
+    },
+  ): Promise<HeldBlock | null>;
   /** Like `findBlock`, for the hashes that the caller is about to record. See `HashClaims`. */
-  claimBlocks(request: { readonly account: string; readonly hashes: readonly string[] }): Promise<(HeldBlock | null)[]>;
-  /** Removes a damaged block from the hash index of every account. */
+  claimBlocks(
+    request: Classified & { readonly account: string; readonly hashes: readonly string[] },
+  ): Promise<(HeldBlock | null)[]>;
+  /** Removes a damaged block from the hash index of every account and class. */
   forgetBlock(request: { readonly sha256: string; readonly block: ObjectName }): Promise<null>;
 }
 

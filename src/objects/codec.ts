@@ -80,6 +80,7 @@ const containers = recordCodec<ContainerRecord>(
     hasClaim: { id: 40, type: 'bool' },
     configurations: headers(41),
     deletionPauses: { id: 60, type: 'double' },
+    class: { id: 80, type: 'string' },
   },
   { messages: { ...LOCK_MESSAGES, Revocations: REVOCATIONS } },
 );
@@ -148,6 +149,7 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
     ...(stored.partBytes && { partBytes: stored.partBytes }),
     ...(stored.postedBytes && { postedBytes: stored.postedBytes }),
     ...(stored.deletionPauses && { deletionPauses: stored.deletionPauses }),
+    ...(stored.class && { class: stored.class }),
     ...(stored.hasClaim && { hasClaim: true }),
     ...(Object.keys(stored.configurations!).length > 0 && { configurations: stored.configurations! }),
   };

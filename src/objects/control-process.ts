@@ -21,6 +21,7 @@ export type { PresentName } from './backup/copies.ts';
 export { bucketsOf, isBucketUsed, readBucketSettings, removeCopy, scanNames } from './backup/copies.ts';
 export { resumeDeletion } from './backup/resume-deletion.ts';
 export { storedAccounts } from './backup/source.ts';
+export { findBucketsOfClass } from './buckets/class-users.ts';
 export type { CallOrigin, DeleteTarget, IndexCaller, ListedObject, Refusal } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from './calls.ts';
 export type { Identity } from './core/identity.ts';

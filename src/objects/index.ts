@@ -63,6 +63,7 @@ export type {
 } from './calls.ts';
 export { type CallOrigin, LISTED_AT_ONCE, objectCalls, REMOVED_AT_ONCE } from './calls.ts';
 export type { AttributeChange, ObjectAttributes, Retention, Tag } from './core/attributes.ts';
+export { type Classified, classOf } from './core/classes.ts';
 export { type Conditions, evaluateConditions, exactTime } from './core/conditions.ts';
 export type { Metadata } from './core/copies.ts';
 export type { SnapshotMap } from './core/hashmaps.ts';

@@ -4,6 +4,7 @@ import { EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
 import type { ListedObject } from './calls.ts';
 import { mergeAttributes, type ObjectAttributes } from './core/attributes.ts';
+import { type Classified, classField } from './core/classes.ts';
 import { isManifest, MANIFEST_HEADER } from './core/manifests.ts';
 import { type HistoryFields, historyFieldsOf } from './core/moves.ts';
 import { hasPieces, runsOf } from './core/pieces.ts';
@@ -59,6 +60,7 @@ const LISTED_FIELDS = {
   etag: { id: 11, type: 'string' },
   merkle: { id: 12, type: 'bytes' },
   slo: { id: 20, type: 'StaticTotals' },
+  class: { id: 80, type: 'string' },
 };
 const VERSION_FIELDS = {
   version: { id: 30, type: 'double' },
@@ -111,6 +113,7 @@ interface StoredSnapshot {
 
 interface StoredObject
   extends StoredTag,
+    Classified,
     VersionFields,
     HistoryFields,
     Pick<ObjectRecord, 'writtenAtMs' | 'isMoved' | 'sharedPath' | 'readers'>,
@@ -168,6 +171,7 @@ export function objectOf(entry: TableEntry | null): ObjectRecord | null {
     ...(stored.isMoved && { isMoved: true }),
     ...(stored.sharedPath && { sharedPath: stored.sharedPath }),
     ...(stored.readers && { readers: stored.readers }),
+    ...classField(stored.class),
     ...(stored.partCount && { partCount: stored.partCount }),
     ...(stored.firstUpload && { firstUpload: stored.firstUpload }),
     ...(stored.slo && { slo: { size: stored.slo.size, etag: stored.slo.etag } }),
@@ -204,6 +208,7 @@ export function objectEntry(key: Uint8Array, record: ObjectRecord): TableEntry {
     ...(record.isMoved && { isMoved: record.isMoved }),
     ...(record.sharedPath !== undefined && { sharedPath: record.sharedPath }),
     ...(record.readers !== undefined && { readers: record.readers }),
+    ...classField(record.class),
     ...(record.partCount !== undefined && { partCount: record.partCount }),
     ...(record.firstUpload !== undefined && { firstUpload: record.firstUpload }),
     ...(record.checksum !== undefined && { checksum: record.checksum }),
@@ -217,6 +222,7 @@ export function listedObject(name: string, records: Buffer, start: number, end: 
   const stored = listedObjects.decode(records, start, end);
   const { size, contentType, modifiedAtMs, snapshot } = stored;
   const listed = { name, bytes: size, etag: etagOf(stored, snapshot?.id), contentType, modifiedAtMs };
+  if (stored.class) Object.assign(listed, { class: stored.class });
   if (stored.deleteAt) Object.assign(listed, { deleteAt: stored.deleteAt });
   if (stored.headers[MANIFEST_HEADER]) Object.assign(listed, { isDynamic: true });
   if (stored.slo) return { ...listed, bytes: stored.slo.size, sloEtag: stored.slo.etag };

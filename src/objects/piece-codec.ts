@@ -2,9 +2,11 @@
  * The stored form of pieces, piece lists and the hash index. GC sees only the block runs of an entry, so the location
  * of a piece is stored there and nowhere else: each piece with checksums takes the next block of the runs.
  */
+
 import { ArchipelagoError, type Generation } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { BlockRun, TableEntry } from '../mapper/index.ts';
+import { type Classified, classField } from './core/classes.ts';
 import { checksumsLength } from './core/hashes.ts';
 import { type ObjectPart, type Piece, type PieceContent, runsOf, zeroPiece } from './core/pieces.ts';
 import { encodeBytes, recordCodec } from './record-codec.ts';
@@ -20,6 +22,7 @@ export const CONTENT_MESSAGES = {
       sha256: { id: 2, type: 'bytes' },
       checksums: { id: 3, type: 'bytes' },
       part: { id: 4, type: 'Part' },
+      class: { id: 5, type: 'string' },
     },
   },
   Part: {
@@ -33,7 +36,7 @@ export const CONTENT_MESSAGES = {
   PartChecksum: { fields: { algorithm: { id: 1, type: 'string' }, value: { id: 2, type: 'string' } } },
 };
 
-interface StoredPiece {
+interface StoredPiece extends Classified {
   readonly length: number;
   readonly sha256?: Uint8Array;
   readonly checksums?: Uint8Array;
@@ -80,13 +83,14 @@ const hashes = recordCodec<Omit<HashRecord, 'block'>>('block hash', {
 export function storedContent({ pieces = [], list }: PieceContent): StoredContent {
   if (list !== undefined) return { list };
   return {
-    pieces: pieces.map(({ length, block, sha256, checksums, part }) =>
+    pieces: pieces.map(({ length, block, sha256, checksums, part, class: className }) =>
       block === null
         ? { length, ...(part && { part }) }
         : {
             length,
             checksums: Buffer.from(checksums, 'base64'),
             ...(sha256 !== null && { sha256: Buffer.from(sha256, 'hex') }),
+            ...classField(className),
             ...(part && { part }),
           },
     ),
@@ -99,14 +103,14 @@ export function contentOf({ pieces = [], list }: StoredContent, runs: readonly B
 
 function piecesOf(stored: readonly StoredPiece[], runs: readonly BlockRun[]): Piece[] {
   let [place, used] = [0, 0];
-  const pieces = stored.map(({ length, sha256, checksums }): Piece => {
+  const pieces = stored.map(({ length, sha256, checksums, class: className }): Piece => {
     if (!checksums?.length) return zeroPiece(length);
     const run = runs[place];
     if (run === undefined || checksums.length !== checksumsLength(length)) throw inconsistent();
     const block = { generation: run.generation, index: run.first + used };
     if (++used === run.count) [place, used] = [place + 1, 0];
     const hash = sha256?.length ? encodeBytes(sha256) : null;
-    return { length, block, sha256: hash, checksums: encodeBytes(checksums, 'base64') };
+    return { length, block, sha256: hash, checksums: encodeBytes(checksums, 'base64'), ...classField(className) };
   });
   if (place < runs.length) throw inconsistent();
   if (!stored.some(({ part }) => part)) return pieces;

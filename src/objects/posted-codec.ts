@@ -1,11 +1,13 @@
 /** The stored form of posted blocks. */
+
 import type { ObjectName } from '../blocker/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
+import { type Classified, classField } from './core/classes.ts';
 import { runsOf } from './core/pieces.ts';
 import { recordCodec } from './record-codec.ts';
 
-/** What one user holds of one block hash for uploads by hashmap. */
-export interface PostedRecord {
+/** What one user holds of one block hash for uploads by hashmap. Its class is that of the block. */
+export interface PostedRecord extends Classified {
   /** Null while an upload waits for the block. */
   readonly block: ObjectName | null;
   /** The length of the block's data, or an upper bound. */
@@ -29,6 +31,7 @@ const posted = recordCodec<Omit<PostedRecord, 'block'>>('posted block', {
   expiresAtMs: { id: 4, type: 'double' },
   payer: { id: 5, type: 'string' },
   isLimited: { id: 6, type: 'bool' },
+  class: { id: 7, type: 'string' },
 });
 
 export function postedEntry(key: Uint8Array, { block, ...fields }: PostedRecord): TableEntry {
@@ -37,10 +40,11 @@ export function postedEntry(key: Uint8Array, { block, ...fields }: PostedRecord)
 
 export function postedOf(entry: TableEntry | null): PostedRecord | null {
   if (entry === null) return null;
-  const { bytes, isCounted, uploads, expiresAtMs, payer, isLimited } = posted.decode(entry.value);
+  const { bytes, isCounted, uploads, expiresAtMs, payer, isLimited, class: className } = posted.decode(entry.value);
   const [run] = entry.blocks;
   const block = run === undefined ? null : { generation: run.generation, index: run.first };
-  return { block, bytes, isCounted, uploads, expiresAtMs, ...(payer && { payer }), ...(isLimited && { isLimited }) };
+  const optional = { ...(payer && { payer }), ...(isLimited && { isLimited }), ...classField(className) };
+  return { block, bytes, isCounted, uploads, expiresAtMs, ...optional };
 }
 
 export const countedBytes = (record: PostedRecord | null): number => (record?.isCounted ? record.bytes : 0);

@@ -26,6 +26,8 @@ export interface RestoreOptions extends AccessOptions {
   readonly undelete: boolean;
   readonly dryRun: boolean;
   readonly acceptLoss: boolean;
+  /** The storage class of all restored buckets and objects, instead of the recorded ones. */
+  readonly class?: string | undefined;
 }
 
 /** The node ends a process that stalls. */

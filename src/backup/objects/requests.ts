@@ -59,6 +59,8 @@ export interface ObjectRestoreRequest extends Pick<AccessOptions, 'withRevokedAc
   /** An object that a later delete marker hides returns as a new version. */
   readonly undelete?: boolean | undefined;
   readonly copies?: CopyOptions | undefined;
+  /** The storage class of all restored buckets and objects, instead of the recorded ones. */
+  readonly class?: string | undefined;
   readonly dryRun?: boolean | undefined;
   /**
    * Also restores the objects of a bucket whose settings are lost, and closes it until its owner sets a policy. Also
@@ -77,6 +79,8 @@ export interface DiskObject extends Pick<Header, 'size' | 'blockSize' | 'chunkSi
   readonly path: string;
   /** Only the current version can be cloned by its path. */
   readonly isCurrent: boolean;
+  /** The class that the object will record, into which its data must go. Absent for the default class. */
+  readonly class?: string | undefined;
   /** The last chunk is padded with zeros to `chunkSize`. */
   readTable(): Promise<ChunkHashes>;
   /** Creates the object from a snapshot with its content. The snapshot may be removed afterwards. */

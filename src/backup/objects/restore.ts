@@ -38,6 +38,7 @@ export async function restoreObjects(request: ObjectRestoreRequest, outer: Objec
     const disks = pending.map(
       (disk, position): DiskObject => ({
         ...describeDisk(disk, stored),
+        class: disk.class,
         attach: (snapshotId) => call('attachDisk', { position, snapshotId }),
         fail: (problem) => void problems.splice(position, 1, problem),
       }),
@@ -75,6 +76,7 @@ function optionsOf(request: ObjectRestoreRequest): RestoreOptions {
     withRevokedAccess: request.withRevokedAccess,
     isUnrecorded: request.isUnrecorded,
     copies: request.copies,
+    class: request.class,
     undelete,
     dryRun,
     acceptLoss,

@@ -1,6 +1,6 @@
 /** The stored form of rows. They are untrusted input: a row that passes here is safe to put into the object index. */
 import { z } from 'zod';
-import { accountName, blockSize } from '../../api/fields.ts';
+import { accountName, blockSize, className } from '../../api/fields.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BackupRow, ObjectKey } from '../../objects/index.ts';
 
@@ -93,6 +93,7 @@ const SCHEMAS: Record<StoredRow['kind'], z.ZodType> = {
           .optional(),
       }).optional(),
       hasClaim: flag,
+      class: className(z).optional(),
     }),
     configurations: shapeOf<RowOf<'bucket'>['configurations']>({
       policy: configuration,
@@ -140,6 +141,7 @@ const SCHEMAS: Record<StoredRow['kind'], z.ZodType> = {
       sharedPath: name.optional(),
       readers: headerValue.optional(),
       writtenAtMs: time.optional(),
+      class: className(z).optional(),
       partCount: z.int().min(1).max(10_000).optional(),
       writer: headerValue.optional(),
       slo: z.strictObject({ size: z.number().min(0), etag: headerValue }).optional(),

@@ -1,4 +1,4 @@
-/** CopyObject. The copy shares the blocks of its source. */
+/** CopyObject. The copy shares the blocks of its source, unless it is in another storage class. */
 
 import * as core from '../../objects/index.ts';
 import { type HttpResponse, split } from '../object-http/exchange.ts';
@@ -10,6 +10,7 @@ import { expirationHeaders } from './expiration.ts';
 import { attributesOf, parseMetadata } from './metadata.ts';
 import { checksumType, writeConditions } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
+import { requestedClass } from './storage-classes.ts';
 import { splitCopySource } from './target.ts';
 import { ENCRYPTION_ALGORITHM, ENCRYPTION_HEADER } from './unsupported.ts';
 import { newVersionHeaders, parseVersionId } from './versions.ts';
@@ -61,9 +62,13 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
   const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
   const checksummer = checksummerOf(request);
   const encrypts = request.headers[ENCRYPTION_HEADER] === ENCRYPTION_ALGORITHM;
-  const isChange = isFresh || replacesTags || checksummer !== null || encrypts;
+  const requested = await requestedClass(request);
+  const isChange = isFresh || replacesTags || checksummer !== null || encrypts || requested.class !== undefined;
   if (isInPlace && version === undefined && !isChange)
-    throw new S3Error('InvalidRequest', 'A copy onto its own source must replace the metadata or name a version.');
+    throw new S3Error(
+      'InvalidRequest',
+      'A copy onto its own source must replace the metadata, or name a storage class or a version.',
+    );
   const { tags = [], ...attributes } = attributesOf(request);
   const options = {
     ...(isFresh ? parseMetadata(request) : { headers: {}, contentType: null }),
@@ -74,6 +79,9 @@ async function copyObject(request: S3Request, context: core.ObjectContext): Prom
     attributes: { ...attributes, ...(replacesTags && { tags }) },
     conditions: writeConditions(request, context),
     fromConditions,
+    // As in S3, a copy onto its own source does not inherit the class either.
+    ...(isInPlace && { class: core.classOf(context.found.container) }),
+    ...requested,
   };
   const { source, ...committed } = await core
     .copyObject(context, { from, to, version, createChecksum: checksummer?.create }, ({ bytes }) => ({

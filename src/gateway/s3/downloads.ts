@@ -11,6 +11,7 @@ import { checkValue, metadataHeaders, STANDARD_HEADERS } from './metadata.ts';
 import { partResponse } from './multipart/object-parts.ts';
 import { checksumHeaders } from './objects.ts';
 import { headerOf, objectRoutes, type S3Request } from './request.ts';
+import { classHeaders } from './storage-classes.ts';
 import { httpTime, markerHeaders, selectVersion, versionHeaders } from './versions.ts';
 
 /** The parameter `response-NAME` replaces each of these headers. */
@@ -47,7 +48,14 @@ async function download(request: S3Request, opened: core.ObjectContext): Promise
     context === opened ? context.found.object : null,
   );
   const expiration = subject && (await expirationHeaders(context, subject));
-  const headers = { ...objectHeaders(context, object), ...expiration, etag, ...replacedHeaders(request) };
+  const classified = object.class !== undefined && (await classHeaders(request, object));
+  const headers = {
+    ...objectHeaders(context, object),
+    ...expiration,
+    ...classified,
+    etag,
+    ...replacedHeaders(request),
+  };
   const verdict = core.evaluateConditions(parseConditions(request.headers), object);
   if (verdict === 'unmet') throw new S3Error('PreconditionFailed');
   if (verdict === 'known') return { status: 304, headers };

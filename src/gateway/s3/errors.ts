@@ -35,6 +35,7 @@ const CODES = {
   InvalidRange: [416, 'The range is outside the object.'],
   InvalidRequest: [400, 'The request is invalid.'],
   InvalidRetentionPeriod: [400, 'The default retention is invalid.'],
+  InvalidStorageClass: [400, 'This cluster has no such storage class.'],
   InvalidTag: [400, 'A tag is invalid.'],
   InvalidURI: [400, 'The URL must be percent-encoded UTF-8 without a zero byte.'],
   KeyTooLongError: [400, `A key must not exceed ${MAX_NAME_BYTES} bytes.`],
@@ -122,6 +123,10 @@ const REFUSALS: Readonly<Partial<Record<ObjectErrorReason, Failure>>> = {
     'The bucket has reached its limit of shared paths, and one more would be needed to keep the object hidden.',
   ],
   'name-taken': ['BucketAlreadyExists'],
+  'no-class': [
+    'InvalidStorageClass',
+    'The storage class of the bucket or the upload has been removed. Name another one, or ask the operator.',
+  ],
   'no-container': ['NoSuchBucket'],
   'no-lock': ['InvalidRequest', 'The bucket does not have object lock. Enable it first.'],
   'no-object': ['NoSuchKey'],

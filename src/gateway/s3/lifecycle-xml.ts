@@ -33,7 +33,7 @@ function parseRule(rule: XmlElement, newId: () => string): LifecycleRule {
   const transitions = TRANSITIONS.flatMap((name) => rule.all(name));
   // An invalid request is reported before an unsupported one.
   for (const transition of transitions) dateOf(transition);
-  if (transitions.length > 0) throw notImplemented('lifecycle transitions, because there is only one storage class');
+  if (transitions.length > 0) throw notImplemented('lifecycle transitions');
   const id = rule.textOf('ID') || newId();
   if (id.length > MAX_ID_LENGTH) throw invalid(`The ID of a rule must not exceed ${MAX_ID_LENGTH} characters.`);
   const status = rule.requiredText('Status');

@@ -10,6 +10,7 @@ import { expirationHeaders } from './expiration.ts';
 import { requestsBypass } from './lock-formats.ts';
 import { describeObject } from './metadata.ts';
 import { empty, headerOf, objectRoutes, type S3Request } from './request.ts';
+import { requestedClass } from './storage-classes.ts';
 import { markerHeaders, newVersionHeaders, versionIdOf } from './versions.ts';
 
 /** A body of this size is in flight before the server could refuse it. */
@@ -47,6 +48,7 @@ async function putObject(request: S3Request, context: core.ObjectContext): Promi
     throw new S3Error('MissingContentLength');
   const committed = await core.putObject(context, {
     ...describeObject(request),
+    ...(await requestedClass(request)),
     conditions: writeConditions(request, context),
     body: body.chunks,
     length: body.length,

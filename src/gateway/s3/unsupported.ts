@@ -2,12 +2,14 @@
  * Requests for features that this server does not implement. Without its parameter or header, each is an ordinary
  * request with another effect: `PUT ?acl` would replace the object by its ACL. They are refused, never ignored.
  */
-import { abbreviate } from '../../base/index.ts';
+
+import { abbreviate, DEFAULT_S3_CLASS } from '../../base/index.ts';
 import { V2_PARAMETERS } from './auth/signature-v2.ts';
 import { BODY_HEADERS } from './body/body.ts';
 import { isSubresource } from './download-parameters.ts';
 import { S3Error } from './errors.ts';
 import { headerOf, type Route, type S3Request } from './request.ts';
+import { CLASS_HEADER } from './storage-classes.ts';
 
 /**
  * The parameters of signature version 2, with the headers that boto3 repeats in a presigned URL, and the name of the
@@ -66,8 +68,8 @@ const KNOWN_HEADERS = new Set(
     .concat(BODY_HEADERS),
 );
 
-/** The headers that are implemented for one value, which is the default. */
-const DEFAULT_VALUES = new Map([['x-amz-storage-class', 'STANDARD']]);
+/** The headers that any request may have with their default value. */
+const DEFAULT_VALUES = new Map([[CLASS_HEADER, DEFAULT_S3_CLASS]]);
 
 /** The only unimplemented headers that ask a download for something: decryption, or the rights of a session. */
 const REFUSED_IN_DOWNLOADS = /^x-amz-(server-side-encryption|security-token$|s3session-token$)/;
@@ -101,12 +103,15 @@ export function refuseUnsupportedHeaders(request: Pick<S3Request, 'headers' | 'c
   for (const name in request.headers) {
     if (!name.startsWith('x-amz-') || KNOWN_HEADERS.has(name) || name.startsWith('x-amz-meta-')) continue;
     if (kind === 'download' && !REFUSED_IN_DOWNLOADS.test(name)) continue;
-    if (name === BUCKET_KEY_HEADER && kind === 'upload' && request.core.data.isEncrypted) continue;
+    if (kind === 'upload' && isUploadHeader(request, name)) continue;
     const value = headerOf(request, name);
     if (name === ENCRYPTION_HEADER && value === ENCRYPTION_ALGORITHM) checkEncryptionHeader(request, kind);
     else if (value !== '' && value !== DEFAULT_VALUES.get(name)) throw notImplemented(`${name}: ${value}`);
   }
 }
+
+const isUploadHeader = ({ core }: Pick<S3Request, 'core'>, name: string): boolean =>
+  name === CLASS_HEADER || (name === BUCKET_KEY_HEADER && core.data.isEncrypted);
 
 function checkEncryptionHeader({ core }: Pick<S3Request, 'core'>, kind: RequestKind): void {
   if (!core.data.isEncrypted) throw notEncrypted(`${ENCRYPTION_HEADER}: ${ENCRYPTION_ALGORITHM}`);

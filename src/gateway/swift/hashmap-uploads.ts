@@ -48,7 +48,8 @@ async function postBlocks(request: SwiftRequest, caller: Caller, identity: core.
     const context = await tryOpen(request, { ...caller, resource: { ...caller.resource, name: '*' } }, 's3:PutObject');
     mustBeRequested &&= context === null || !isInOwnAccount;
   } else await core.countRequest(caller.core, identity.account);
-  return handleBlockUpload(request, caller.core, identity, mustBeRequested);
+  const bucket = { account: caller.resource.account, container: caller.resource.container! };
+  return handleBlockUpload(request, caller.core, identity, bucket, mustBeRequested);
 }
 
 async function abort(

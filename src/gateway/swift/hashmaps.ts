@@ -164,13 +164,14 @@ export async function handleBlockUpload(
   request: SwiftRequest,
   objectCore: core.ObjectCore,
   identity: core.Identity,
+  bucket: Omit<core.ObjectKey, 'name'>,
   mustBeRequested: boolean,
 ): Promise<HttpResponse> {
   const { headers, body } = request;
   const changing = Object.keys(headers).find((name) => /^x-(remove-)?(container|versions|history)-/.test(name));
   if (changing !== undefined) return text(400, `${changing}: an upload of blocks cannot also change the container.`);
   const length = headers['transfer-encoding'] === undefined ? Number(firstHeader(headers, 'content-length')) : null;
-  const hashes = await core.postBlocks(objectCore, identity, body!, length, mustBeRequested);
+  const hashes = await core.postBlocks(objectCore, identity, bucket, body!, length, mustBeRequested);
   if (formOf(request) === 'json') return hashList(202, hashes, { core: objectCore, resource: identity });
   return { status: 202, headers: { 'content-type': FORMS.plain }, body: hashes.map((hash) => `${hash}\n`).join('') };
 }

@@ -59,6 +59,7 @@ const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
   'unrequested-block': [403, 'No open upload of this user needs the block. Send the hashmap first.'],
   'manifest-reach': [403, 'A manifest needs the right to read all its segments, and to list those of a dynamic one.'],
   locked: [403, 'Object lock protects this version until its retention has ended and it has no legal hold.'],
+  'no-class': [409, 'The storage class of the container has been removed. An operator must set another one.'],
   'no-lock': [400, 'The container does not have object lock.'],
   'lock-on-manifest': [409, 'The container locks new objects, but cannot lock segments. Upload the object whole.'],
   'lock-needs-versioning': [409, 'A container with object lock must keep versioning enabled.'],

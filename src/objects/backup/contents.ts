@@ -1,4 +1,5 @@
 /** Cuts every kind of content into the pieces of a backup, and reads them. */
+
 import { hash } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
@@ -6,6 +7,7 @@ import { PageCache } from '../../mapper/index.ts';
 import { type DamageEntry, healingStamp } from '../../registry/index.ts';
 import { diffPage } from '../../volume/index.ts';
 import { type IndexCaller, objectCalls } from '../calls.ts';
+import { classField } from '../core/classes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { BLOCK_BYTES, hasPieces, type Piece } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
@@ -90,9 +92,9 @@ export class BackupContents {
 
   private async *checkedPieces(key: ObjectKey, record: ObjectRecord): AsyncGenerator<ScannedPiece> {
     let offset = 0;
-    for await (const { length, block, sha256, checksums, part } of this.reader.pieces(record, '')) {
+    for await (const { length, block, sha256, checksums, part, class: className } of this.reader.pieces(record, '')) {
       const row = { kind: 'piece', ...key, offset, length, ...(part && { part }) } as const;
-      const source = { length, block, sha256: null, checksums };
+      const source = { length, block, sha256: null, checksums, ...classField(className) };
       if (block === null) yield { ...row, id: null };
       else if (sha256 !== null) yield { ...row, id: idOf(sha256, length), isHashed: true, source };
       // A cluster whose disks were rolled back uses the name of a block again, but with other checksums.

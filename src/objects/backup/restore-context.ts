@@ -26,6 +26,8 @@ export interface RestoreContext {
     addedSettings: number;
     pausedBuckets: number;
   };
+  /** Returns the class to restore into, or null if the cluster lacks the recorded one. */
+  chooseClass(recorded: string): string | null;
   report(list: ReportList, key: ObjectKey, problem: string): void;
   /** Whether the access that the account and its existing buckets lack counts as revoked. */
   keepsRevocations(account: string): boolean;

@@ -1,7 +1,9 @@
 /** One bucket of a restore. Its policy is in force before its first object, and its shares follow its last one. */
 
+import { DEFAULT_CLASS } from '../../base/index.ts';
 import { revisionOf } from '../buckets/records.ts';
 import { mergeAttributes } from '../core/attributes.ts';
+import { type Classified, classOf, withClass } from '../core/classes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { usesLock } from '../core/locks.ts';
 import { isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
@@ -108,7 +110,10 @@ export class RestoredBucket {
     await this.readRevocations();
     const policy = admitted !== denials && this.withholds('policy') ? denials : admitted;
     const wanted = context.access.headers(row.settings.headers, this.admitsSecrets);
-    const settings = { ...row.settings, headers: withoutRevoked(wanted, before?.headers ?? {}, this.withholds) };
+    const settings = {
+      ...this.withPresentClass(row.settings),
+      headers: withoutRevoked(wanted, before?.headers ?? {}, this.withholds),
+    };
     if (!context.dryRun) {
       await context.confirmTenant(key.account);
       const configurations = { ...others, ...(policy !== undefined && { policy }) };
@@ -151,7 +156,7 @@ export class RestoredBucket {
       this.context.report('conflicts', row, problem);
       return null;
     }
-    let settings = this.context.access.version(row.settings);
+    let settings = this.withPresentClass(this.context.access.version(row.settings));
     if (settings.attributes?.isPublic && this.withholds('objectAcl')) {
       const { attributes, ...rest } = settings;
       settings = { ...rest, ...mergeAttributes(attributes, { isPublic: null }) };
@@ -177,6 +182,13 @@ export class RestoredBucket {
     const { copies } = this.context;
     const replacement = row.replacesCopy && copies && { replacesCopyOf: copies.clusterId };
     return { name, settings, isLatest: row.isLatest, undelete, ...replacement };
+  }
+
+  private withPresentClass<Settings extends Classified>(settings: Settings): Settings {
+    const chosen = this.context.chooseClass(classOf(settings));
+    if (chosen === null)
+      this.note(`this cluster has no class '${settings.class}', so '${DEFAULT_CLASS}' takes its place`);
+    return withClass(settings, chosen ?? DEFAULT_CLASS);
   }
 
   /** Returns the placement of a version in a bucket that existed. A present one gets its public ACL back. */

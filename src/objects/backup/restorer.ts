@@ -10,9 +10,10 @@
  * the next batch meanwhile.
  */
 
-import { assert, forEachBounded, type Generation, type VolumeId } from '../../base/index.ts';
+import { assert, forEachBounded, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { objectCalls, type PieceCalls } from '../calls.ts';
+import { type Classified, classField } from '../core/classes.ts';
 import { type NewPiece, zeroPiece } from '../core/pieces.ts';
 import type { GenerationSource } from '../data/block-ids.ts';
 import { DraftRefused, PieceDraft } from '../data/piece-draft.ts';
@@ -42,8 +43,8 @@ export interface RestorerOptions extends PlannerOptions {
   readonly generations: GenerationSource;
 }
 
-/** A copy of a snapshot, which waits until the client has restored that snapshot. */
-export interface PendingDisk {
+/** A copy of a snapshot, which waits until the client has restored that snapshot into its class. */
+export interface PendingDisk extends Classified {
   readonly row: VersionRow;
   /** `/ACCOUNT/BUCKET/NAME` in this cluster. */
   readonly path: string;
@@ -88,11 +89,9 @@ export class ObjectRestorer {
     const { dryRun } = this.context;
     if (!dryRun && (pieces.length > 0 || versions.some(isWanted))) {
       if (this.blocks.isFull && this.drafts.size === 0) this.blocks.release();
-      const generation = await this.blocks.open();
-      await this.store(pieces, contents, generation);
+      await this.store(pieces, contents);
       await this.commit(
         versions.filter((each) => isWanted(each) && !each.row.disk && each.row.replacesCopy !== 'last'),
-        generation,
       );
     }
     for (const each of versions) {
@@ -115,7 +114,12 @@ export class ObjectRestorer {
     return this.disks.map((disk) => {
       const { row, bucket, version, placement } = disk!;
       const path = `/${bucket.key.account}/${bucket.key.container}/${version.name}`;
-      return { row, path, isCurrent: placement.state === 'absent' && placement.isLatest };
+      return {
+        row,
+        path,
+        isCurrent: placement.state === 'absent' && placement.isLatest,
+        ...classField(version.settings.class),
+      };
     });
   }
 
@@ -155,39 +159,38 @@ export class ObjectRestorer {
     for (const each of waiting)
       if (this.accountsWithLoss.has(each.bucket.key.account))
         each.placement = { state: 'conflict', problem: LOST_SEGMENTS };
-    if (waiting.some(isWanted)) await this.commit(waiting.filter(isWanted), await this.blocks.open());
+    await this.commit(waiting.filter(isWanted));
     for (const each of waiting) this.settle(each);
   }
 
-  private async store(
-    pieces: RestorePlan['pieces'],
-    contents: readonly (Uint8Array | string)[],
-    generation: Generation,
-  ) {
+  private async store(pieces: RestorePlan['pieces'], contents: readonly (Uint8Array | string)[]) {
+    await this.blocks.open(pieces.map(({ owner }) => owner.version.settings));
     const withData = pieces.filter(({ row }) => row.id !== null).map((each, at) => ({ ...each, data: contents[at]! }));
     for (const { owner, data } of withData) if (typeof data === 'string') owner.problem ??= data;
     const stored = new Map<number, NewPiece>();
     await forEachBounded(Map.groupBy(withData, ({ row }) => row.id).values(), PARALLEL_WRITES, async (copies) => {
       for (const { owner, row, position, data } of copies.filter(({ owner }) => isWanted(owner))) {
         assert(typeof data !== 'string' && data.byteLength === row.length, 'the client sends the planned data');
-        stored.set(position, await this.blocks.store(owner.bucket.key.account, row, data));
+        stored.set(position, await this.blocks.store(owner.bucket.key.account, row, data, owner.version.settings));
       }
     });
     for (const { owner, row, position } of pieces) {
       if (!isWanted(owner)) continue;
       const piece = row.id === null ? zeroPiece(row.length) : stored.get(position)!;
-      const { draft } = this.draftOf(owner, generation);
+      const { draft } = this.draftOf(owner);
       await draft.add(row.part ? { ...piece, part: row.part } : piece).catch((error: unknown) => abandon(owner, error));
     }
   }
 
-  private async commit(planned: readonly PlannedVersion[], generation: Generation): Promise<void> {
+  private async commit(planned: readonly PlannedVersion[]): Promise<void> {
     const { index, confirmTenant } = this.context;
+    await this.blocks.open(planned.map(({ version }) => version.settings));
     const complete: { owner: PlannedVersion; bucket: RestoredBucket; version: RestoredVersion }[] = [];
     for (const owner of planned) {
-      const { upload, draft } = this.draftOf(owner, generation);
+      const { upload, draft } = this.draftOf(owner);
       const content = await draft.finish().catch((error: unknown) => abandon(owner, error));
       if (content === null) continue;
+      const generation = this.blocks.generationOf(owner.version.settings);
       const version = { ...owner.version, upload, content: { ...content, generation } };
       complete.push({ owner, bucket: owner.bucket, version });
     }
@@ -199,10 +202,11 @@ export class ObjectRestorer {
     }
   }
 
-  private draftOf(owner: PlannedVersion, generation: Generation) {
+  private draftOf(owner: PlannedVersion) {
     if (!this.drafts.has(owner)) {
       const { account, tenancy } = owner.bucket.identity!;
       const upload = this.newUploadId(owner);
+      const generation = this.blocks.generationOf(owner.version.settings);
       const draft = new PieceDraft(this.pieceCalls, { account, tenancy, list: upload, generation });
       this.drafts.set(owner, { upload, draft });
     }

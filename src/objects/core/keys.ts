@@ -10,6 +10,7 @@
  *     e ACCOUNT 0 CONTAINER 0 NAME 0 ID 0 NUMBER   a part of a multipart upload
  *     f ACCOUNT 0 CONTAINER 0 NAME 0 ID        a multipart upload that has ended
  *     h SHA256 0 ACCOUNT                       a block with this hash, in base64url
+ *     h SHA256 . CLASS 0 ACCOUNT               the same in a storage class other than the default one
  *     i ACCOUNT 0 CONTAINER 0 DIGESTS          an upload by hashmap, see `pending/records.ts`
  *     j                                        the progress of the lifecycle walk
  *     k KIND 0 ACCOUNT 0 CONTAINER             a configuration, such as a policy
@@ -46,6 +47,7 @@ export interface ObjectKey {
   readonly name: string;
 }
 
+export const CONTAINERS = Buffer.from('c');
 export const TOMBSTONES = Buffer.from('g');
 export const LIFECYCLE_PROGRESS = Buffer.from('j');
 export const POSTED = Buffer.from('n');
@@ -69,13 +71,17 @@ export const bucketKey = (bucket: string): Uint8Array => key('b', bucket);
 export const configurationKey = (kind: string, { account, container }: Omit<ObjectKey, 'name'>): Uint8Array =>
   key('k', kind, account, container);
 
-export const hashKey = (sha256: string, account: string): Uint8Array =>
-  key('h', Buffer.from(sha256, 'hex').toString('base64url'), account);
-/** Returns the key prefix of all accounts' entries for a hash. */
-export const hashesOf = (sha256: string): Uint8Array => hashKey(sha256, '');
+const hashName = (sha256: string): string => Buffer.from(sha256, 'hex').toString('base64url');
+/** `className` must be absent for the default class. With an empty account, the result is the prefix of all accounts. */
+export const hashKey = (sha256: string, account: string, className?: string): Uint8Array =>
+  key('h', className === undefined ? hashName(sha256) : `${hashName(sha256)}.${className}`, account);
+/** Returns the key prefix of the entries for a hash in all accounts and classes. */
+export const hashesOf = (sha256: string): Uint8Array => key('h', hashName(sha256));
+/** Like `hashesOf`, without the default class. */
+export const classHashesOf = (sha256: string): Uint8Array => key('h', `${hashName(sha256)}.`);
 
 export const postedKey = ({ account, user }: { account: string; user: string }, sha256: string): Uint8Array =>
-  key('n', account, user, Buffer.from(sha256, 'hex').toString('base64url'));
+  key('n', account, user, hashName(sha256));
 /** Returns the key prefix of an account's posted blocks. */
 export const postedKeysOf = (account: string): Uint8Array => key('n', account, '');
 export const parsePostedKey = (found: Uint8Array): { readonly account: string } => ({

@@ -5,6 +5,7 @@
 
 import type { ObjectName } from '../../blocker/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
+import type { Classified } from './classes.ts';
 import type { Checksum } from './records.ts';
 
 /** The largest piece, and the block size of hashmaps. */
@@ -28,7 +29,8 @@ export interface ObjectPart {
   readonly checksum?: Checksum;
 }
 
-export interface Piece {
+/** Its class is that of its block. Zeros have none. */
+export interface Piece extends Classified {
   readonly length: number;
   /** Null for zeros. The block object has no trailing zeros, because the store reads zeros beyond its end. */
   readonly block: ObjectName | null;
@@ -44,7 +46,7 @@ export interface Piece {
 }
 
 /** A block object, and the key of an index entry that referred to it. The key is opaque to gateways. */
-export interface HeldBlock {
+export interface HeldBlock extends Classified {
   readonly block: ObjectName;
   readonly holder: string;
 }

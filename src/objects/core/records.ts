@@ -1,7 +1,9 @@
 /** The records of the object index. They are sent between processes as JSON. */
+
 import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
 import type { ObjectAttributes } from './attributes.ts';
+import type { Classified } from './classes.ts';
 import type { LockConfiguration } from './locks.ts';
 import type { HistoryFields } from './moves.ts';
 import type { PieceContent } from './pieces.ts';
@@ -71,7 +73,8 @@ export interface AccountRecord extends Counts, Revocations {
   readonly createdAtMs: number;
 }
 
-export interface ContainerRecord extends Counts, Revocations {
+/** Its class is the default for new objects. */
+export interface ContainerRecord extends Counts, Revocations, Classified {
   /** Absent if versioning has never been enabled. */
   readonly versioning?: 'enabled' | 'suspended';
   /** Present once object lock has been enabled. */
@@ -140,7 +143,7 @@ export interface Checksum {
   readonly value: string;
 }
 
-export interface ObjectRecord extends VersionFields, DeletionFields, HistoryFields, ObjectBlocks {
+export interface ObjectRecord extends VersionFields, DeletionFields, HistoryFields, ObjectBlocks, Classified {
   /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */

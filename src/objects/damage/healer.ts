@@ -2,11 +2,13 @@
  * Restores a damaged block under its own name, which heals everything that uses it. Only the SHA-256 qualifies a copy:
  * a tenant could forge the checksums. No reference changes, so a race with GC at worst recreates a block of garbage.
  */
+
 import { hash } from 'node:crypto';
 import { ArchipelagoError, type Log, silentLog } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
 import { type DamageReport, damageKey } from '../../registry/index.ts';
-import type { PieceCalls } from '../calls.ts';
+import type { PieceCalls, Request } from '../calls.ts';
+import { classField } from '../core/classes.ts';
 import { blockHash, findMismatch, withoutTrailingZeros } from '../core/hashes.ts';
 import { BLOCK_BYTES, isSameBlock, type Piece } from '../core/pieces.ts';
 import { DamageRecord, nameOf } from './record.ts';
@@ -65,14 +67,17 @@ export class Healer {
     return this.inTurn(block, () => this.restore(block, sha256, copy));
   }
 
-  /** Like `heal`, with the copy that the hash index has. */
+  /** Like `heal`, with a copy that the hash index has in any class. */
   async healFromIndex({ sha256, ...block }: DamageReport): Promise<boolean> {
-    const copy = sha256 === null ? null : await this.indexed(sha256);
+    const copy = sha256 === null ? null : await this.indexed(sha256, { damaged: nameOf(block) });
     return copy !== null && !isSameBlock(copy, block) && this.heal(block, sha256!, copy);
   }
 
-  async indexed(sha256: string): Promise<ObjectName | null> {
-    return (await this.options.index.findBlock({ account: '', sha256 }))?.block ?? null;
+  async indexed(
+    sha256: string,
+    scope: Pick<Request<'findBlock'>, 'class' | 'damaged'> = {},
+  ): Promise<ObjectName | null> {
+    return (await this.options.index.findBlock({ account: '', sha256, ...scope }))?.block ?? null;
   }
 
   /** Records a block that has failed a verification. A failure of the registry is only logged. */
@@ -124,11 +129,11 @@ export class Healer {
     }
   }
 
-  private async confirm({ block, sha256, checksums, length }: Piece): Promise<boolean> {
+  private async confirm({ block, sha256, checksums, length, class: className }: Piece): Promise<boolean> {
     const bytes = await this.read(block!);
     if (bytes !== null) return findMismatch(checksums, 0, bytes.subarray(0, length)) !== null;
     // GC may have removed the block of an object that was deleted during the download.
-    const held = sha256 === null ? null : await this.indexed(sha256);
+    const held = sha256 === null ? null : await this.indexed(sha256, classField(className));
     return held !== null && isSameBlock(held, block!);
   }
 

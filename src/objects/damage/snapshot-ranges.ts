@@ -1,8 +1,10 @@
 /** Relates the hashes of a snapshot, which cover ranges, to the block objects of its map. */
+
 import { isZero } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import { objectsOfEntries } from '../../mapper/index.ts';
 import type { DamageReport } from '../../registry/index.ts';
+import { classField } from '../core/classes.ts';
 import { blockHash } from '../core/hashes.ts';
 import type { SnapshotMap } from '../core/hashmaps.ts';
 import type { ByteRange } from '../core/manifests.ts';
@@ -41,8 +43,9 @@ export async function examineRange(
   if (block !== undefined && others.length === 0 && range.map.blockSizeBytes === BLOCK_BYTES) {
     const known = record.entryOf(block)?.sha256;
     const bytes = await healer.read(block);
+    const scope = classField(store.classes?.isInUse ? (await store.classes.locate(block))?.className : undefined);
     const isIndexedAs = (hash: string) =>
-      healer.indexed(hash).then((name) => name !== null && isSameBlock(name, block));
+      healer.indexed(hash, scope).then((name) => name !== null && isSameBlock(name, block));
     if (bytes !== null) {
       const actual = blockHash(bytes);
       if (actual === (known ?? range.sha256) || (await isIndexedAs(actual)))

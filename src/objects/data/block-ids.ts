@@ -39,7 +39,7 @@ interface Shared {
   isOver: boolean;
 }
 
-/** Gives each large upload its own generation, starting at index 0. Small uploads share one. */
+/** Gives each large upload its own generation, starting at index 0. Small uploads share one. It serves one class. */
 export class BlockIdAllocator {
   private readonly names: GenerationSource;
   private readonly clock: Clock;

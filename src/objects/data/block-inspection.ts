@@ -1,6 +1,8 @@
 /** Hashes a stored block object, for a piece whose checksums are not known. */
+
 import { createHash } from 'node:crypto';
 import type { ObjectName } from '../../blocker/index.ts';
+import type { Classified } from '../core/classes.ts';
 import { checksumsOf, withoutTrailingZeros } from '../core/hashes.ts';
 import { runsOf } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
@@ -14,11 +16,11 @@ const ZEROS = Buffer.alloc(64 << 10);
  */
 export async function checksumsIfIntact(
   reader: Pick<ContentReader, 'read' | 'evict'>,
-  { block, length, sha256 }: { block: ObjectName; length: number; sha256: string },
+  { block, length, sha256, ...classified }: Classified & { block: ObjectName; length: number; sha256: string },
   pace: Pace = (chunks) => chunks,
 ): Promise<string | null> {
   reader.evict(block);
-  const content = { size: length, blockBytes: length, blocks: runsOf([{ block }]) };
+  const content = { size: length, blockBytes: length, blocks: runsOf([{ block }]), ...classified };
   const hash = createHash('sha256');
   const checksums: Buffer[] = [];
   // Zeros are hashed only once other bytes follow them.

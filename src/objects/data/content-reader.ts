@@ -1,9 +1,11 @@
 /** Reads the content of objects from the store, and verifies every byte of a piece before it is returned. */
+
 import { ArchipelagoError, assert, type ChunkRead, readAhead, type SpareReads } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
 import type { PageCache } from '../../mapper/index.ts';
 import { type KnownDamage, readSnapshot } from '../../volume/index.ts';
 import type { PieceCalls } from '../calls.ts';
+import { classField, classOf } from '../core/classes.ts';
 import { findMismatch } from '../core/hashes.ts';
 import { CHECKSUM_BYTES, hasPieces, type NewPiece, type Piece } from '../core/pieces.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
@@ -15,7 +17,7 @@ const LARGEST_CHUNK_BYTES = 1 << 20;
 const ZEROS = Buffer.alloc(LARGEST_CHUNK_BYTES);
 const DAMAGE_HINT = '`archipelago scrub run` names the damaged objects; upload them again';
 
-export type Content = ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot'>>;
+export type Content = ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot' | 'class'>>;
 
 export type TakeTurn = () => Promise<void> | undefined;
 /** Passes chunks through, within the share of the account that reads them. */
@@ -42,7 +44,7 @@ export interface ContentReaderOptions {
 /** A piece at its offset in the content. A block of version 0.3.0 has no checksums. */
 interface Extent {
   readonly start: number;
-  readonly piece: Piece | (Pick<Piece, 'length' | 'block'> & { readonly checksums: null });
+  readonly piece: Piece | (Pick<Piece, 'length' | 'block' | 'class'> & { readonly checksums: null });
 }
 
 export class ContentReader {
@@ -115,8 +117,9 @@ export class ContentReader {
       if (list !== undefined) page = await this.options.index.pieces({ list, offset });
       assert(page.pieces.length > 0, 'the content consists of pieces');
       for (const piece of page.pieces) {
-        yield piece.block === null ? piece : { ...piece, shared: { block: piece.block, holder: page.holder } };
-        offset += piece.length;
+        const { block, length } = piece;
+        yield block === null ? piece : { ...piece, shared: { block, holder: page.holder, ...classField(piece.class) } };
+        offset += length;
       }
     }
   }
@@ -146,6 +149,8 @@ export class ContentReader {
   ): Promise<Uint8Array> {
     const { length, block } = piece;
     if (block === null) return ZEROS.subarray(0, end - start);
+    const { classes } = this.options.blockStore;
+    if (piece.class !== undefined || classes?.isInUse) classes?.expect(block.generation, classOf(piece));
     if (piece.checksums === null) return this.fill(block, start, allocate(end - start));
     const from = start - (start % CHECKSUM_BYTES);
     const to = Math.min(length, Math.ceil(end / CHECKSUM_BYTES) * CHECKSUM_BYTES);
@@ -191,13 +196,16 @@ export class ContentReader {
 }
 
 /** Returns the block of version 0.3.0 with the byte at `offset`. */
-export function blockAt({ blocks, blockBytes }: ObjectBlocks, offset: number): Extent {
+export function blockAt({ blocks, blockBytes, class: className }: Content, offset: number): Extent {
   const place = Math.floor(offset / blockBytes);
   let before = 0;
   for (const { generation, first, count } of blocks) {
     if (place < before + count) {
       const block = { generation, index: first + place - before };
-      return { start: place * blockBytes, piece: { length: blockBytes, block, checksums: null } };
+      return {
+        start: place * blockBytes,
+        piece: { length: blockBytes, block, checksums: null, ...classField(className) },
+      };
     }
     before += count;
   }

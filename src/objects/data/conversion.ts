@@ -2,9 +2,11 @@
  * Hashes an object of version 0.3.0, or one that was stored without deduplication, and converts it to pieces with
  * hashes and checksums. The pieces refer to the blocks that the object has, so no data is written.
  */
+
 import { createHash } from 'node:crypto';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { HashmapCalls } from '../calls.ts';
+import { classField } from '../core/classes.ts';
 import { blockHash, checksumsOf } from '../core/hashes.ts';
 import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { BLOCK_BYTES, hasPieces, holderOf, type NewPiece, ZERO_HASH, zeroPiece } from '../core/pieces.ts';
@@ -79,6 +81,7 @@ async function* hashedPieces(options: ConversionOptions, key: ObjectKey, record:
         sha256,
         checksums: checksumsOf(bytes),
         shared: shared!,
+        ...classField(record.class),
         ...(part && { part }),
       };
   }

@@ -7,6 +7,7 @@ import { BLOCK_BYTES } from '../core/pieces.ts';
 export class DiskBlocks {
   private readonly blockStore: Pick<BlockStore, 'writeBlock'>;
   private readonly generation: Generation;
+  private readonly className: string | undefined;
   private readonly block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   private readonly written: { readonly generation: Generation; readonly first: number; count: number }[] = [];
   /** The size of the disk so far. */
@@ -14,7 +15,8 @@ export class DiskBlocks {
   /** The bytes written to the current block. The rest of it reads as zeros. */
   private filled = 0;
 
-  constructor(blockStore: Pick<BlockStore, 'writeBlock'>, generation: Generation) {
+  constructor(blockStore: Pick<BlockStore, 'writeBlock'>, generation: Generation, className?: string) {
+    this.className = className;
     this.blockStore = blockStore;
     this.generation = generation;
   }
@@ -47,7 +49,7 @@ export class DiskBlocks {
 
   private async store(): Promise<void> {
     const index = Math.ceil(this.size / BLOCK_BYTES) - 1;
-    await this.blockStore.writeBlock(this.generation, index, this.block.subarray(0, this.filled));
+    await this.blockStore.writeBlock(this.generation, index, this.block.subarray(0, this.filled), this.className);
     const last = this.written.at(-1);
     if (last !== undefined && last.first + last.count === index) last.count++;
     else this.written.push({ generation: this.generation, first: index, count: 1 });

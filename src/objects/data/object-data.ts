@@ -3,10 +3,12 @@
 import { type Clock, type Generation, SpareReads } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { HashmapCalls, NewContent, PieceCalls, Refused } from '../calls.ts';
+import type { Classified } from '../core/classes.ts';
 import { BLOCK_BYTES, type NewPiece } from '../core/pieces.ts';
 import { Healer } from '../damage/healer.ts';
 import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BodyBlocks } from './body-blocks.ts';
+import { ClassDirectory } from './class-directory.ts';
 import { type Content, ContentReader, type ContentReaderOptions, type Pace, type TakeTurn } from './content-reader.ts';
 import type { DigestThreads } from './digest-threads.ts';
 import { Hashmaps } from './hashmaps.ts';
@@ -44,7 +46,8 @@ export interface WrittenObject extends NewContent, CommitIds {
   readonly etag: string;
 }
 
-export interface UploadTarget {
+/** It must omit the default class. */
+export interface UploadTarget extends Classified {
   /** The account that gets the object. */
   readonly account: string;
   /** That account's tenancy when the request was authorized, if it was looked up. */
@@ -58,8 +61,12 @@ export interface UploadTarget {
 /** Stores all blocks of a body, and returns their number. */
 type StoreAll = <Written>(sink: BlockSink<Written>) => Promise<number>;
 
-/** Stores `length` bytes, at most one block, as a new piece. `fill` must set all of them. */
-export type WritePiece = (length: number, fill: (bytes: Uint8Array) => Promise<void>) => Promise<NewPiece>;
+/** Stores `length` bytes, at most one block, as a new piece. `fill` must set all of them. It is hashed by default. */
+export type WritePiece = (
+  length: number,
+  fill: (bytes: Uint8Array) => Promise<void>,
+  isHashed?: boolean,
+) => Promise<NewPiece>;
 
 export interface ObjectDataOptions extends ContentReaderOptions, PieceWriterOptions {
   readonly blockStore: BlockStore;
@@ -77,9 +84,11 @@ export class ObjectData {
   readonly manifests = new ManifestMemory();
   readonly hashmaps: Hashmaps;
   readonly isEncrypted: boolean;
+  readonly classes: ClassDirectory;
   private readonly writer: PieceWriter;
   private readonly options: ObjectDataOptions;
-  private readonly names: BlockIdAllocator;
+  /** By class. The key of the default one is undefined. */
+  private readonly allocators = new Map<string | undefined, BlockIdAllocator>();
   private readonly memory: UploadMemory;
 
   constructor(options: ObjectDataOptions) {
@@ -92,7 +101,7 @@ export class ObjectData {
     this.reader = new ContentReader({ ...options, spareReads, knownDamage }, (piece) => void healer.suspect(piece));
     this.hashmaps = new Hashmaps(options, this);
     this.writer = new PieceWriter(options, this.reader, this.healer);
-    this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
+    this.classes = new ClassDirectory(options.blockStore, options.clock);
     this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES, options.threads !== undefined);
   }
 
@@ -106,7 +115,7 @@ export class ObjectData {
     commit: (written: WrittenObject) => Promise<Result | Refused>,
     target: UploadTarget,
   ): Promise<Result | Refused> {
-    return this.receive(body, length, target.tenant, async (storeAll, { upload, generation }, blocks) => {
+    return this.receive(body, length, target, async (storeAll, { upload, generation }, blocks) => {
       const content = await this.storePieces(storeAll, target, { upload, generation });
       return commit({ upload, generation, ...content, etag: blocks.md5() });
     });
@@ -116,12 +125,12 @@ export class ObjectData {
   writeBlocks(
     body: AsyncIterable<Uint8Array>,
     length: number | null,
-    account: string,
+    { account, ...classified }: Pick<UploadTarget, 'account' | 'class'>,
     commit: (piece: NewPiece, generation: Generation) => Promise<Refused | null>,
   ): Promise<{ readonly count: number } | Refused> {
-    return this.receive(body, length, account, async (storeAll, { generation }) => ({
+    return this.receive(body, length, { tenant: account, ...classified }, async (storeAll, { generation }) => ({
       count: await storeAll({
-        write: (block, bytes) => this.writer.write(block, bytes, true),
+        write: (block, bytes) => this.writer.write(block, bytes, true, classified.class),
         record: async (piece) => {
           const deduplicated = await this.writer.deduplicate(piece, account, { findPending: () => undefined });
           const refusal = await commit(deduplicated, generation);
@@ -135,11 +144,12 @@ export class ObjectData {
   private async receive<Result extends object>(
     body: AsyncIterable<Uint8Array>,
     length: number | null,
-    tenant: string,
+    { tenant, class: className }: Pick<UploadTarget, 'tenant' | 'class'>,
     use: (storeAll: StoreAll, ids: CommitIds, blocks: BodyBlocks) => Promise<Result | Refused>,
   ): Promise<Result | Refused> {
     const { memory } = this;
-    const { uploads, kind } = this.options.blockStore;
+    const { kind } = this.options.blockStore;
+    const uploads = this.gateOf(className);
     const { clock, threads } = this.options;
     // Further writes hide the latency of the network, and keep the hashing threads busy.
     const overlaps = kind === 'rados' || threads !== undefined;
@@ -153,7 +163,7 @@ export class ObjectData {
         length === null && !isOne
           ? Number.POSITIVE_INFINITY
           : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
-      return await this.withIds(count, (ids) => {
+      return await this.withIds(count, className, (ids) => {
         const firstBlock = { generation: ids.generation, index: ids.first };
         return use((sink) => storeBlocks(firstBlock, first, blocks, sink, maxWrites), ids, blocks);
       });
@@ -164,13 +174,13 @@ export class ObjectData {
 
   private async storePieces(
     storeAll: StoreAll,
-    { account, tenancy, isDeduplicated }: UploadTarget,
+    { account, tenancy, isDeduplicated, class: className }: UploadTarget,
     { upload, generation }: CommitIds,
   ): Promise<NewContent> {
     const ids = { account, tenancy, list: upload, generation };
     const draft = new PieceDraft(this.options.index, ids, (pieces) => this.writer.deduplicateRest(pieces, account));
     await storeAll({
-      write: (block, bytes) => this.writer.write(block, bytes, isDeduplicated),
+      write: (block, bytes) => this.writer.write(block, bytes, isDeduplicated, className),
       record: async (piece) => draft.add(await this.writer.deduplicate(piece, account, draft)),
     });
     return draft.finish();
@@ -186,26 +196,27 @@ export class ObjectData {
     commit: (assembled: NewContent & CommitIds) => Promise<Result | Refused>,
     { tenancy }: Pick<UploadTarget, 'tenancy'> = {},
   ): Promise<Result | Refused> {
-    return this.withIds(0, async ({ upload, generation }) => {
+    return this.withIds(0, undefined, async ({ upload, generation }) => {
       const draft = new PieceDraft(this.options.index, { account, tenancy, list: upload, generation });
       for await (const piece of pieces) await draft.add(piece);
       return commit({ upload, generation, ...(await draft.finish()) });
     });
   }
 
-  /** Like `assemble`, for content of which some blocks must be written. */
+  /** Like `assemble`, for content of which some blocks must be written: at most `maxBlocks`. */
   assembleWriting<Result extends object>(
-    { account, tenancy, tenant }: UploadTarget,
+    { account, tenancy, tenant, class: className }: UploadTarget,
     pieces: (write: WritePiece) => AsyncIterable<NewPiece>,
     commit: (assembled: NewContent & CommitIds) => Promise<Result | Refused>,
+    maxBlocks = Number.POSITIVE_INFINITY,
   ): Promise<Result | Refused> {
-    return this.withIds(Number.POSITIVE_INFINITY, async ({ upload, generation, first }) => {
+    return this.withIds(maxBlocks, className, async ({ upload, generation, first }) => {
       const draft = new PieceDraft(this.options.index, { account, tenancy, list: upload, generation });
       let index = first;
-      const write: WritePiece = async (length, fill) => {
+      const write: WritePiece = async (length, fill, isHashed = true) => {
         const block = { generation, index: index++ };
         const bytes = await this.memory.take(length, tenant);
-        const writing = fill(bytes).then(() => this.writer.write(block, bytes, true));
+        const writing = fill(bytes).then(() => this.writer.write(block, bytes, isHashed, className));
         return this.writer.deduplicate(await writing.finally(() => this.memory.give(bytes, tenant)), account, draft);
       };
       for await (const piece of pieces(write)) await draft.add(piece);
@@ -215,12 +226,12 @@ export class ObjectData {
 
   /** Calls `commit` for an object that needs no new blocks. */
   copy<Result extends object>(commit: (names: CommitIds) => Promise<Result | Refused>): Promise<Result | Refused> {
-    return this.withIds(0, ({ upload, generation }) => commit({ upload, generation }));
+    return this.withIds(0, undefined, ({ upload, generation }) => commit({ upload, generation }));
   }
 
   /** Runs `work` with a generation of its own, in which it writes and commits the blocks of a disk. */
   async withGeneration<Result>(work: (generation: Generation) => Promise<Result>): Promise<Result> {
-    const { generation, end } = await this.names.take(null);
+    const { generation, end } = await this.allocatorOf(undefined).take(null);
     try {
       return await work(generation);
     } finally {
@@ -230,9 +241,10 @@ export class ObjectData {
 
   private async withIds<Result extends object>(
     count: number,
+    className: string | undefined,
     commit: (names: CommitIds & Pick<BlockIdRange, 'first'>) => Promise<Result | Refused>,
   ): Promise<Result | Refused> {
-    const { generation, first, end } = await this.names.take(count <= FEW_BLOCKS ? count : null);
+    const { generation, first, end } = await this.allocatorOf(className).take(count <= FEW_BLOCKS ? count : null);
     let isRefused = false;
     try {
       const upload = newUploadId();
@@ -247,9 +259,21 @@ export class ObjectData {
     }
   }
 
+  private gateOf(className: string | undefined): BlockStore['uploads'] {
+    const { classes, uploads } = this.options.blockStore;
+    return className === undefined || classes === undefined ? uploads : classes.gateOf(className);
+  }
+
+  private allocatorOf(className: string | undefined): BlockIdAllocator {
+    const { names, clock } = this.options;
+    const allocator = this.allocators.get(className) ?? new BlockIdAllocator(names, clock, this.gateOf(className));
+    this.allocators.set(className, allocator);
+    return allocator;
+  }
+
   /** See `BlockIdAllocator.retireShared`. */
-  retireSharedGeneration(): Promise<void> {
-    return this.names.retireShared();
+  async retireSharedGeneration(): Promise<void> {
+    await Promise.all(Array.from(this.allocators.values(), (allocator) => allocator.retireShared()));
   }
 
   /** See `verifyObject`. */

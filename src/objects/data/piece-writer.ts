@@ -1,11 +1,13 @@
 /**
  * Stores the blocks of an upload as pieces. Every block with data is written, so the upload never depends on another
- * object. If the store has the same content already, the piece offers that block instead, and GC removes the new one.
+ * object. If its class has the same content already, the piece offers that block instead, and GC removes the new one.
  * Each new block heals the damaged ones that should have its content.
  */
+
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import type { PieceCalls } from '../calls.ts';
+import { classField } from '../core/classes.ts';
 import { digestOf, withoutTrailingZeros } from '../core/hashes.ts';
 import {
   type HashedPiece,
@@ -40,17 +42,17 @@ export class PieceWriter {
   }
 
   /** The caller may reuse `bytes` once the call has settled. */
-  async write(block: ObjectName, bytes: Uint8Array, isHashed: boolean): Promise<Piece> {
+  async write(block: ObjectName, bytes: Uint8Array, isHashed: boolean, className?: string): Promise<Piece> {
     const { blockStore, threads } = this.options;
     const data = withoutTrailingZeros(bytes);
     if (data.byteLength === 0) return zeroPiece(bytes.byteLength);
-    const writing = blockStore.writeBlock(block.generation, block.index, data);
+    const writing = blockStore.writeBlock(block.generation, block.index, data, className);
     const { hasDamage } = this.healer.record;
     const digesting = (threads?.digest ?? digestOf)(bytes, isHashed || hasDamage);
     await writing;
     const { sha256, checksums } = await digesting;
     if (hasDamage) await this.healer.offer(sha256!, block);
-    return { length: bytes.byteLength, block, sha256: isHashed ? sha256 : null, checksums };
+    return { length: bytes.byteLength, block, sha256: isHashed ? sha256 : null, checksums, ...classField(className) };
   }
 
   /** Returns the piece with the block that it should share, if there is one. */
@@ -58,7 +60,7 @@ export class PieceWriter {
     if (!isDeduplicated(piece)) return piece;
     const twin = draft.findPending(piece.sha256);
     if (twin !== undefined) return { ...twin, length: piece.length, checksums: piece.checksums };
-    const shared = await this.options.index.findBlock({ account, sha256: piece.sha256 });
+    const shared = await this.options.index.findBlock({ account, sha256: piece.sha256, ...classField(piece.class) });
     return shared !== null && (await this.mayShare(piece, shared.block, account)) ? { ...piece, shared } : piece;
   }
 
@@ -67,7 +69,8 @@ export class PieceWriter {
     const rest = pieces.filter(({ shared }) => shared === undefined).filter(isDeduplicated);
     if (rest.length === 0) return pieces;
     const distinct = [...new Map(rest.toReversed().map((piece) => [piece.sha256, piece])).values()];
-    const found = await this.options.index.claimBlocks({ account, hashes: distinct.map(({ sha256 }) => sha256) });
+    const hashes = distinct.map(({ sha256 }) => sha256);
+    const found = await this.options.index.claimBlocks({ account, hashes, ...classField(rest[0]!.class) });
     const verified = new Map<string | null, HeldBlock>();
     for (const [place, piece] of distinct.entries()) {
       const shared = found[place];
@@ -89,7 +92,7 @@ export class PieceWriter {
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
       // A block that has left the hash index since the lookup may be missing because of GC.
-      const held = isDamageError(error) ? await index.findBlock({ account, sha256 }) : null;
+      const held = isDamageError(error) ? await index.findBlock({ account, sha256, ...classField(piece.class) }) : null;
       if (held && isSameBlock(held.block, block) && (await this.healer.heal(block, sha256, piece.block))) return true;
       await index.forgetBlock({ sha256, block });
       return false;

@@ -4,6 +4,7 @@ import { assert, type Clock } from '../../base/index.ts';
 import { revokedByHeaders } from '../auth/acl.ts';
 import type { Refused, Request } from '../calls.ts';
 import { accountEntry, containerEntry, containerOf } from '../codec.ts';
+import { withClass } from '../core/classes.ts';
 import { hasGrown, headersProblem, mergeHeaders } from '../core/headers.ts';
 import { accountKey, containerKey } from '../core/keys.ts';
 import { changeQuota } from '../core/quotas.ts';
@@ -56,6 +57,7 @@ export function changeContainer(
     lock,
     afterResetAtMs,
     isCopied,
+    class: className,
   }: Request<'changeContainer'>,
 ): Refused | { isNew: boolean } {
   if (isFenced(step, account, afterResetAtMs)) return { refused: 'revoked' };
@@ -85,7 +87,7 @@ export function changeContainer(
   const wantsClaim =
     isBucket || headers['x-container-read'] || headers['x-container-write'] || headers[CANNED_ACL_HEADER];
   const revoked = isCopied ? [] : revokedByHeaders(before?.headers ?? {}, after.headers);
-  const record = withRevocations(clock, after, revoked);
+  const record = withRevocations(clock, withClass(after, className), revoked);
   step.put(containerEntry(key, wantsClaim ? claimName(step, place, record) : record));
   if (isNew) countContainer(step, clock, account, 1);
   if (isVersioning !== undefined && !isCopied) followVersioning(step, place, before);

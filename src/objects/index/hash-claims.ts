@@ -21,14 +21,14 @@ export class HashClaims {
     this.clock = clock;
   }
 
-  async claim({ account, hashes }: Request<'claimBlocks'>): Promise<(HeldBlock | null)[]> {
+  async claim({ hashes, ...scope }: Request<'claimBlocks'>): Promise<(HeldBlock | null)[]> {
     const earlier = hashes.flatMap((sha256) => this.claims.get(sha256)?.ended ?? []);
     if (earlier.length > 0) await Promise.all(earlier);
     // The claim must precede the lookup, or two requests could both find nothing.
     const end = this.begin(hashes.filter((sha256) => !this.claims.has(sha256)));
     let found: (HeldBlock | null)[] = [];
     try {
-      found = await Promise.all(hashes.map((sha256) => this.hashes.find({ account, sha256 })));
+      found = await Promise.all(hashes.map((sha256) => this.hashes.find({ ...scope, sha256 })));
       return found;
     } finally {
       if (!found.includes(null)) end();

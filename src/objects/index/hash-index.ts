@@ -1,13 +1,15 @@
 /**
- * The hash index, which finds a stored block by its SHA-256. Each account has its own entries. An entry refers to its
- * block like any other, and so does each piece: a wrong count can waste space, but cannot lose data.
+ * The hash index, which finds a stored block by its SHA-256. Each account has its own entries for each storage class.
+ * An entry refers to its block like any other, and so does each piece: a wrong count can waste space, but cannot lose
+ * data.
  */
 
 import type { Generation } from '../../base/index.ts';
-import type { Table } from '../../mapper/index.ts';
+import type { Table, TableEntry } from '../../mapper/index.ts';
 import type { Refused, Request } from '../calls.ts';
 import { accountOf } from '../codec.ts';
-import { accountKey, hashesOf, hashKey } from '../core/keys.ts';
+import { classField } from '../core/classes.ts';
+import { accountKey, classHashesOf, hashesOf, hashKey } from '../core/keys.ts';
 import {
   type HeldBlock,
   holderOf,
@@ -22,6 +24,8 @@ import { hashEntry, hashOf } from '../piece-codec.ts';
 import { entryPages, firstEntry } from './scans.ts';
 import type { Step, Steps } from './step.ts';
 
+const heldBlockOf = (entry: TableEntry): HeldBlock => ({ block: hashOf(entry)!.block, holder: holderOf(entry.key) });
+
 export class HashIndex {
   private readonly table: Table;
   private readonly steps: Steps;
@@ -32,9 +36,17 @@ export class HashIndex {
   }
 
   /** Prefers the account's own block, so that its pieces agree with its entry. */
-  async find({ account, sha256 }: Request<'findBlock'>): Promise<HeldBlock | null> {
-    const entry = (await this.table.get(hashKey(sha256, account))) ?? (await firstEntry(this.table, hashesOf(sha256)));
-    return entry && { block: hashOf(entry)!.block, holder: holderOf(entry.key) };
+  async find({ account, sha256, damaged, class: className }: Request<'findBlock'>): Promise<HeldBlock | null> {
+    const { table } = this;
+    const own = await table.get(hashKey(sha256, account, className));
+    const entry = own ?? (await firstEntry(table, hashKey(sha256, '', className)));
+    const found = entry && { ...heldBlockOf(entry), ...classField(className) };
+    if (damaged === undefined || (found !== null && !isSameBlock(found.block, damaged))) return found;
+    for await (const entries of entryPages(table, classHashesOf(sha256))) {
+      const copy = entries.map(heldBlockOf).find(({ block }) => !isSameBlock(block, damaged));
+      if (copy !== undefined) return copy;
+    }
+    return found;
   }
 
   async forget({ sha256, block }: Request<'forgetBlock'>): Promise<null> {
@@ -65,8 +77,8 @@ export class HashIndex {
   /** Counts pieces that enter an account (1) or leave it (-1). A piece counts only towards an entry with its block. */
   count(step: Step, account: string, pieces: readonly Piece[], change: 1 | -1): void {
     step.need(hashKeys(account, pieces));
-    for (const { sha256, block } of pieces.filter(isDeduplicated)) {
-      const key = hashKey(sha256, account);
+    for (const { sha256, block, class: className } of pieces.filter(isDeduplicated)) {
+      const key = hashKey(sha256, account, className);
       const before = hashOf(step.get(key));
       const tenancy = change < 0 ? before?.tenancy : accountOf(step.get(accountKey(account)))?.tenancy;
       const isCounted = before === null ? change > 0 : isSameBlock(before.block, block);
@@ -81,7 +93,7 @@ export class HashIndex {
 
 /** Returns the keys that `count` reads. */
 export function hashKeys(account: string, pieces: readonly Piece[] = []): Uint8Array[] {
-  const keys = pieces.filter(isDeduplicated).map(({ sha256 }) => hashKey(sha256, account));
+  const keys = pieces.filter(isDeduplicated).map((piece) => hashKey(piece.sha256, account, piece.class));
   return keys.length === 0 ? keys : [...keys, accountKey(account)];
 }
 

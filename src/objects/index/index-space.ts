@@ -25,7 +25,7 @@ const MAX_UNMEASURED_BYTES = 64 << 20;
 
 export interface IndexSpaceOptions {
   readonly table: OpenTable;
-  readonly store: Pick<BlockStore, 'uploads' | 'indexReserve' | 'cipher'>;
+  readonly store: Pick<BlockStore, 'uploads' | 'indexReserve' | 'cipher' | 'classes'>;
   readonly generations: Pick<UploadGenerations, 'endUnreported'>;
   readonly requestCollection: () => Promise<unknown>;
   readonly clock: Clock;
@@ -66,10 +66,17 @@ export class IndexSpace {
    * upload. The owner sees the commits of all gateways, and Ceph's statistics may not show their data yet.
    */
   readonly admit = (dataBytes: number): void => {
-    const { uploads, indexReserve } = this.options.store;
-    uploads?.admitRecord();
-    if (indexReserve === undefined) uploads?.recordWritten(Math.min(dataBytes, MAX_UNMEASURED_BYTES));
+    const { uploads, indexReserve, classes } = this.options.store;
+    this.recordGate?.admitRecord();
+    if (indexReserve === undefined && !classes?.isInUse)
+      uploads?.recordWritten(Math.min(dataBytes, MAX_UNMEASURED_BYTES));
   };
+
+  /** With storage classes, a full class must not stop the uploads to the others. */
+  private get recordGate(): BlockStore['uploads'] {
+    const { classes, uploads } = this.options.store;
+    return classes?.recordGate ?? uploads;
+  }
 
   /** Ends the generations that no upload uses any more, if free space is scarce. GC skips open generations. */
   async endIdleGenerations(): Promise<void> {
@@ -101,7 +108,7 @@ export class IndexSpace {
     const limitBytes = store.indexReserve?.journalLimitBytes ?? Number.POSITIVE_INFINITY;
     if (table.recentBytes > limitBytes && clock.nowMs() >= this.retryAtMs) this.checkpointing ??= this.shortenJournal();
     await this.checkpointing;
-    await store.uploads?.refresh();
+    await this.recordGate?.refresh();
   }
 
   private async shortenJournal(): Promise<void> {

@@ -3,6 +3,7 @@
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { Attempt, Commit, Committed, NewContent, Refused, Request } from '../calls.ts';
 import { mergeAttributes } from '../core/attributes.ts';
+import { classField, classOf } from '../core/classes.ts';
 import { evaluateConditions } from '../core/conditions.ts';
 import { metadataOfCopy } from '../core/copies.ts';
 import { headersProblem, mergeHeaders } from '../core/headers.ts';
@@ -111,6 +112,7 @@ export class ObjectCommits {
       // Each object must have its own snapshot, and each account its own lists. A manifest can only be moved.
       if (
         source.snapshot !== null ||
+        (request.class !== undefined && request.class !== classOf(source)) ||
         (isManifest(source) && request.moved === undefined) ||
         (source.list !== undefined && from.account !== request.account)
       )
@@ -214,6 +216,7 @@ export class ObjectCommits {
     if (needsShare && !isWritableByShare(step, key, writer!, needsShare === 'own')) return refusal('revoked');
     if (container === null) return refusal('no-container');
     if (container.configurations?.policy !== policyRevision) return refusal('policy-changed');
+    if (request.assumesDefaultClass && container.class !== undefined) return refusal('policy-changed');
     if (inPlace !== undefined && (object?.etag !== inPlace.etag || isManifest(object))) return refusal('unmet');
     if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met') return refusal('unmet');
     if (inPlace && headersProblem(metadataOfCopy(inPlace, object!).headers) !== null)
@@ -306,6 +309,10 @@ function withTagsOf(replaced: ObjectRecord, { attributes, ...record }: NewRecord
   return { ...record, ...mergeAttributes(attributes, { tags: replaced.attributes?.tags ?? null }) };
 }
 
-function s3FieldsOf({ checksum, attributes }: Pick<ObjectRecord, 'checksum' | 'attributes'>) {
-  return { ...(checksum && { checksum }), ...mergeAttributes(undefined, attributes) };
+function s3FieldsOf({
+  checksum,
+  attributes,
+  class: className,
+}: Pick<ObjectRecord, 'checksum' | 'attributes' | 'class'>) {
+  return { ...(checksum && { checksum }), ...mergeAttributes(undefined, attributes), ...classField(className) };
 }

@@ -12,6 +12,7 @@ import type { ObjectName } from '../../blocker/index.ts';
 import type { Table, TableEntry } from '../../mapper/index.ts';
 import type { Attempt, Refused, Request } from '../calls.ts';
 import { accountEntry, accountOf } from '../codec.ts';
+import { type Classified, classField, classOf, withClass } from '../core/classes.ts';
 import {
   accountKey,
   hashKey,
@@ -98,13 +99,15 @@ export interface PostedCalls extends PendingUploadCalls {
     /** The user must not charge the account for a block that no 409 has asked for. */
     readonly mustBeRequested?: boolean;
   }): Promise<Refused | null>;
-  /** Only an uploader who may read the whole account uses its hash index. */
-  findHashes(request: {
-    readonly uploader: Uploader;
-    readonly usesIndex: boolean;
-    readonly target?: ObjectKey;
-    readonly hashes: readonly string[];
-  }): Promise<UsableBlocks[]>;
+  /** Only an uploader who may read the whole account uses its hash index, and only in the given class. */
+  findHashes(
+    request: Classified & {
+      readonly uploader: Uploader;
+      readonly usesIndex: boolean;
+      readonly target?: ObjectKey;
+      readonly hashes: readonly string[];
+    },
+  ): Promise<UsableBlocks[]>;
   /** Keeps the blocks for an upload that lacks others, and returns the hashes for which the uploader has no block. */
   reserveBlocks(
     request: UploadPage & {
@@ -179,7 +182,7 @@ export class PostedBlocks {
       if (mustBeRequested && !isRequested) return refusal('unrequested-block');
       step.grow(piece.length);
       this.change(step, key, () => ({
-        ...before,
+        ...withClass(before, classOf(before.block === null ? piece : before)),
         // A concurrent upload may have verified the present block already.
         block: before.block ?? resolved[0]!.block,
         bytes: piece.length,
@@ -206,7 +209,8 @@ export class PostedBlocks {
     return (await firstEntry(this.table, postedKey(uploader, ''))) !== null;
   }
 
-  async find({ uploader, usesIndex, target, hashes }: Request<'findHashes'>): Promise<UsableBlocks[]> {
+  async find(request: Request<'findHashes'>): Promise<UsableBlocks[]> {
+    const { uploader, usesIndex, target, hashes, class: className } = request;
     assert(hashes.length <= PAGE_PIECES, 'a page of hashes is within its limit');
     const { table } = this;
     const tenancy = accountOf(await table.get(accountKey(uploader.account)))?.tenancy;
@@ -218,12 +222,15 @@ export class PostedBlocks {
       return chargeOf(upload) > 0 && tagOf(key, upload!) === tag;
     };
     const found = hashes.map(async (sha256): Promise<UsableBlocks> => {
-      const [ownKey, indexKey] = [postedKey(uploader, sha256), hashKey(sha256, uploader.account)];
+      const [ownKey, indexKey] = [postedKey(uploader, sha256), hashKey(sha256, uploader.account, className)];
       const own = postedOf(await table.get(ownKey));
       const indexed = usesIndex ? hashOf(await table.get(indexKey)) : null;
       return {
-        posted: own?.block ? { block: own.block, holder: holderOf(ownKey) } : null,
-        indexed: indexed && indexed.tenancy === tenancy ? { block: indexed.block, holder: holderOf(indexKey) } : null,
+        posted: own?.block ? { block: own.block, holder: holderOf(ownKey), ...classField(own.class) } : null,
+        indexed:
+          indexed && indexed.tenancy === tenancy
+            ? { block: indexed.block, holder: holderOf(indexKey), ...classField(className) }
+            : null,
         countedBytes: countedBytes(own),
         ...(own?.payer && (await isOtherPayer(own.payer)) && { paidBytes: own.bytes }),
         hasEntry: own !== null,
@@ -244,7 +251,7 @@ export class PostedBlocks {
       for (const { sha256, found } of blocks) {
         const held = found !== null && this.hashes.isHeld(step, found) ? found.block : null;
         const after = this.change(step, postedKey(uploader, sha256), (before) => ({
-          ...before,
+          ...withClass(before, classOf(before.block === null && held !== null ? found : before)),
           block: before.block ?? held,
           // Otherwise repeated requests could keep the data of deleted objects outside the quota.
           ...(before.block !== null && (held === null || hasPayer(before)) && adoptCharge(step, before, pending)),

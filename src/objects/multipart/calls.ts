@@ -10,7 +10,7 @@ export interface ListedPart extends Pick<ObjectRecord, 'size' | 'etag' | 'checks
   readonly number: number;
 }
 
-export interface ListedUpload extends Pick<UploadSettings, 'checksum' | 'initiator'> {
+export interface ListedUpload extends Pick<UploadSettings, 'checksum' | 'initiator' | 'class'> {
   readonly name: string;
   readonly id: string;
   readonly createdAtMs: number;

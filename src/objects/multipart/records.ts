@@ -2,9 +2,11 @@
  * The keys and the stored form of multipart uploads. A part is stored like an object, and holds its own content, so an
  * upload of many days keeps no generation open.
  */
+
 import { ArchipelagoError } from '../../base/index.ts';
 import type { TableEntry } from '../../mapper/index.ts';
 import type { Committed } from '../calls.ts';
+import type { Classified } from '../core/classes.ts';
 import type { Metadata } from '../core/copies.ts';
 import { type ObjectKey, objectKey, objectsOf } from '../core/keys.ts';
 import type { ObjectRecord } from '../core/records.ts';
@@ -24,7 +26,7 @@ export interface UploadKey extends ObjectKey {
 }
 
 /** What the client has specified when it created the upload. */
-export interface UploadSettings {
+export interface UploadSettings extends Classified {
   readonly metadata: Metadata;
   /** How the checksums of the parts form that of the object. */
   readonly checksum?: { readonly algorithm: string; readonly isComposite: boolean };

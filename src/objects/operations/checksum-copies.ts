@@ -1,5 +1,7 @@
 /** Copies that compute a new checksum. They upload the source again, so the checksum is that of the stored bytes. */
+
 import type { Commit, Committed, Refused } from '../calls.ts';
+import { classOf } from '../core/classes.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { metadataOfCopy } from '../core/copies.ts';
 import { MANIFEST_HEADER } from '../core/manifests.ts';
@@ -40,6 +42,7 @@ export async function copyWithChecksum(
         ? { match: [own.etag], unmodifiedSinceMs: exactTime(own.modifiedAtMs) }
         : options.conditions,
       ...(origin && { origin }),
+      class: classOf(options),
       body: read(),
       length: source.bytes,
       md5: undefined,

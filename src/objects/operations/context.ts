@@ -135,7 +135,7 @@ export async function openRequest(
     found: NOT_LOOKED_UP,
     trace,
   };
-  const isDeferrable = mayDefer && isSignedWith === null && hasOwnerRole(request);
+  const isDeferrable = mayDefer && !core.data.classes.needsLookup && isSignedWith === null && hasOwnerRole(request);
   const isDeferred = isDeferrable && !isKnownToHavePolicy(core.index, resource);
   const found = isDeferred ? NOT_LOOKED_UP : await lookUp(request);
   if (isDeferrable && !isDeferred) rememberPolicy(core.index, resource, hasPolicy(found));

@@ -2,19 +2,22 @@
 
 import { ArchipelagoError } from '../../base/index.ts';
 import { AccountOverload } from '../account-overload.ts';
-import type { Commit, Committed, CopyCommit, Refused } from '../calls.ts';
+import type { Commit, Committed, CopyCommit, NewContent, Refused } from '../calls.ts';
+import { type Classified, classField, classOf, isSameClass } from '../core/classes.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, metadataOfCopy } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import { type ObjectKey, objectKey } from '../core/keys.ts';
 import { type ByteRange, isManifest, MANIFEST_HEADER, parseDynamicManifest } from '../core/manifests.ts';
-import { holderOf } from '../core/pieces.ts';
+import { hasPieces, holderOf } from '../core/pieces.ts';
 import type { ObjectRecord } from '../core/records.ts';
 import { numberOf, type VersionId } from '../core/versions.ts';
+import type { CommitIds } from '../data/object-data.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { readingChange } from '../policy/policy.ts';
 import { protectSource } from './arrivals.ts';
 import { type Checksummer, copyWithChecksum } from './checksum-copies.ts';
+import { classOfUpload, requireClass, rewriteContent } from './classes.ts';
 import { isVirtual, openOther } from './context.ts';
 import { allowsEffect, enforceEffect } from './effects.ts';
 import { StaticReach } from './large/reach.ts';
@@ -41,7 +44,8 @@ import { openVersion } from './versions.ts';
 /** For a source that other clients keep replacing. */
 const MAX_ATTEMPTS = 5;
 
-export interface CopyOptions extends MetadataChange {
+/** For the default of the class, see `classOfCopy`. */
+export interface CopyOptions extends MetadataChange, Classified {
   /** The conditions on the target. */
   readonly conditions: Conditions;
   readonly fromConditions: Conditions;
@@ -58,6 +62,8 @@ interface CopyEnds {
   readonly isMove?: boolean;
   /** Refuses the copy if a bucket policy could show the target to a client from which it hides the source. */
   readonly keepsPolicy?: boolean;
+  /** The copy restores its source, and stays in its class. */
+  readonly keepsClass?: boolean;
   /** For a move within the account: carries the object's share and link. */
   readonly keepsAccess?: boolean;
   /** What happens if hidden content would get a new reader. By default, a share hides the result where one can. */
@@ -80,9 +86,10 @@ type Transfer = Pick<Commit, 'moved' | 'origin'>;
 // biome-ignore lint/complexity/noExcessiveCognitiveComplexity: this function is older than the limit.
 export async function copyObject(
   context: ObjectContext,
-  { from, to, version, asManifest, isMove, keepsPolicy, keepsAccess, exposure, createChecksum }: CopyEnds,
+  ends: CopyEnds,
   describe: (source: StoredObject, wallMs: number) => CopyOptions,
 ): Promise<Committed & { readonly source: StoredObject }> {
+  const { from, to, version, asManifest, isMove, keepsPolicy, keepsAccess, exposure, createChecksum } = ends;
   if (context.trace) context.trace.copy = { from: { ...from, version }, to };
   // A temporary URL is signed for one end, and must not reach the other.
   if (context.principal.temporaryUrl !== null) throw new ObjectError('forbidden');
@@ -104,6 +111,7 @@ export async function copyObject(
     const options = {
       ...(isInPlace ? described : withAllowedExpiry(target, described)),
       ...(pinned || authorizedUpload(selected)),
+      class: described.class ?? classOfCopy(ends, source, target),
     };
     const terms = { isOld: pinned !== false, object: described, refuses: exposure === 'refuse' };
     // The index checks a move that carries its access at every feature level.
@@ -121,6 +129,19 @@ export async function copyObject(
     if (copied !== null) return { ...unlessRefused(copied), source };
   }
   throw new AccountOverload('the source was replaced during each attempt to copy it', 'try again');
+}
+
+/**
+ * A copy takes the class of its bucket. An object that only gets new metadata or a new name keeps its own, and so does
+ * a snapshot that is published.
+ */
+function classOfCopy({ from, to, isMove, keepsClass }: CopyEnds, source: StoredObject, target: ObjectContext): string {
+  const { record, snapshotId } = source;
+  const isSameBucket = from.account === to.account && from.container === to.container;
+  // Only the index can move a manifest, and it writes no data.
+  const isRenamed = isMove && (isSameBucket || (record !== undefined && isManifest(record)));
+  const isPublished = record === undefined && snapshotId !== undefined;
+  return keepsClass || isRenamed || isPublished || isSameKey(from, to) ? classOf(source) : classOfUpload(target);
 }
 
 /** An ACL or a tag belongs to one version, so the right to read it does not pass to an object that replaces it. */
@@ -179,6 +200,16 @@ function manifestToCopy({ record, large }: StoredObject, { moved }: Transfer): O
   return large?.manifest.record ?? (record && isManifest(record) && moved === undefined ? record : undefined);
 }
 
+/** Returns a source whose pieces the gateway must pass on: each account has its own lists, and each class its blocks. */
+function recordToAssemble(
+  { record }: StoredObject,
+  sharesBlocks: boolean,
+  isSameAccount: boolean,
+): ObjectRecord | null {
+  if (record === undefined || !hasPieces(record)) return null;
+  return sharesBlocks && (isSameAccount || record.list === undefined) ? null : record;
+}
+
 /** Returns null, without changing anything, if the source changed after it was read. The copy must then start again. */
 async function copy(
   target: ObjectContext,
@@ -198,9 +229,9 @@ async function copy(
   const common = { ...writerOf(target), ...transfer };
   const manifest = manifestToCopy(source, transfer);
   if (manifest) return copyLarge(target, from, source, { ...options, range, record: manifest }, transfer);
-  // Each account has its own piece lists.
-  const foreign = isWhole && record?.list !== undefined && from.account !== to.account ? record : null;
-  if (isWhole && record?.snapshot === null && foreign === null) {
+  const sharesBlocks = isWhole && isSameClass(source, options);
+  const foreign = isWhole ? recordToAssemble(source, sharesBlocks, from.account === to.account) : null;
+  if (sharesBlocks && record?.snapshot === null && foreign === null) {
     // The index owner reads the source and writes the target in one step. `conflict` means that the source has become
     // one that needs the code below.
     return data
@@ -212,7 +243,7 @@ async function copy(
       });
   }
   // The owner does not read the source in the step that commits, so the source may change before that.
-  const { conditions, fromConditions, fromVersion, fromUpload: _fromUpload, ...change } = options;
+  const { conditions, fromConditions, fromVersion, fromUpload: _fromUpload, class: className, ...change } = options;
   const isInPlace = fromVersion === undefined && isSameKey(from, to);
   if (
     evaluateConditions(fromConditions, source) !== 'met' ||
@@ -222,32 +253,36 @@ async function copy(
   // A copy onto its own source must not undo a concurrent change.
   const guard = isInPlace && { inPlace: { ...change, etag, fromConditions } };
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
-  const commit = { ...to, ...metadataOfCopy(change, inherited), conditions, ...guard, ...common };
+  const commit = {
+    ...to,
+    ...metadataOfCopy(change, inherited),
+    ...classField(className),
+    conditions,
+    ...guard,
+    ...common,
+  };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
   if (transfer.moved?.account !== to.account) await checkQuota(target, end - start);
-  const snapshotId = isWhole ? source.snapshotId : undefined;
+  const snapshotId = sharesBlocks ? source.snapshotId : undefined;
+  const destination = targetOf(target, classOf(options));
   let copied: Refused | Committed;
   if (snapshotId !== undefined)
     copied = await data.copy((ids) => index.copySnapshot({ ...commit, ...ids, snapshotId }));
   else if (foreign !== null) {
-    const pieces = data.reader.pieces(foreign, holderOf(objectKey(from)));
-    const parts = foreign.partCount && { partCount: foreign.partCount };
-    copied = await data.assemble(to.account, pieces, (content) =>
-      commitWritten(target, {
-        ...commit,
-        ...content,
-        ...parts,
-        ...(foreign.checksum && { checksum: foreign.checksum }),
-        etag,
-      }),
-    );
+    const { partCount, checksum } = foreign;
+    const fields = { ...commit, ...(partCount && { partCount }), ...(checksum && { checksum }), etag };
+    const store = (content: NewContent & CommitIds) => commitWritten(target, { ...fields, ...content });
+    copied = await (sharesBlocks
+      ? data.assemble(to.account, data.reader.pieces(foreign, holderOf(objectKey(from))), store)
+      : rewriteContent(target, foreign, destination, store));
   } else {
+    await requireClass(target, destination);
     const body = pacedChunks(target, source.read(start, end));
     copied = await data.write(
       body,
       end - start,
       (written) => commitWritten(target, { ...commit, ...written }),
-      targetOf(target),
+      destination,
     );
   }
   const refusal = 'refused' in copied ? copied.refused : null;
@@ -285,13 +320,18 @@ async function copyLarge(
   const metadata = metadataOfCopy({ ...options, headers: { [MANIFEST_HEADER]: manifest, ...options.headers } }, record);
   // A copy onto its own source must not undo a concurrent change.
   const unchanged = { match: [record.etag], unmodifiedSinceMs: exactTime(record.modifiedAtMs) };
-  const fields = { ...metadata, ...transfer, conditions: isInPlace ? unchanged : options.conditions };
+  const fields = {
+    ...metadata,
+    ...transfer,
+    class: classOf(options),
+    conditions: isInPlace ? unchanged : options.conditions,
+  };
   try {
     if (large === undefined && record.slo !== undefined) {
       const entries = await requestedEntriesOf(target, source);
       return await putStaticManifest(target, { ...fields, entries, etag: undefined });
     }
-    if (large === undefined || !isWhole || !(await canShareSegments(source.bytes, large))) {
+    if (large === undefined || !isWhole || !(await canShareSegments(source.bytes, large, fields))) {
       const body = pacedChunks(target, source.read(range.start, range.end));
       return await putObject(target, { ...fields, body, length: range.end - range.start, md5: undefined });
     }
@@ -300,7 +340,7 @@ async function copyLarge(
     await checkQuota(target, source.bytes);
     const commit = { ...to, ...fields, ...writerOf(target) };
     return unlessRefused(
-      await shareSegments<Committed>(core, targetOf(target), source, (content) =>
+      await shareSegments<Committed>(core, targetOf(target, fields.class), source, (content) =>
         commitWritten(target, { ...commit, ...content }),
       ),
     );

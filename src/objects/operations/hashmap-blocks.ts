@@ -1,9 +1,11 @@
 /**
  * Finds and verifies the blocks of one hashmap. Knowing a hash grants no access: the client gets only blocks that it
- * has posted, or that it may read anyway.
+ * has posted, or that it may read anyway. A block of another class than the bucket's is copied.
  */
+
 import { hash } from 'node:crypto';
 import type { ObjectName } from '../../blocker/index.ts';
+import { type Classified, classField, isSameClass } from '../core/classes.ts';
 import type { Identity } from '../core/identity.ts';
 import { objectKey } from '../core/keys.ts';
 import {
@@ -19,6 +21,7 @@ import { hashedReport } from '../damage/healer.ts';
 import { checksumsIfIntact } from '../data/block-inspection.ts';
 import type { WritePiece } from '../data/object-data.ts';
 import type { Uploader } from '../index/posted-blocks.ts';
+import { classOfUpload, rewritePiece } from './classes.ts';
 import type { RequestContext } from './context.ts';
 import { mayUseHashIndex } from './hash-access.ts';
 import type { ObjectContext } from './objects.ts';
@@ -73,6 +76,8 @@ export class HashmapBlocks {
   takenPostedBytes = 0;
   /** The tag of the pending upload, once that is admitted. */
   pending: string | undefined;
+  /** The class of the new object. */
+  readonly target: Classified;
   private readonly context: ObjectContext;
   private readonly hashmap: Hashmap;
   private readonly progress: () => void;
@@ -83,10 +88,12 @@ export class HashmapBlocks {
   private readonly retained: RetainedBlocks;
   /** Whether the pieces of the replaced object are shared without being read. */
   private trustsRetained = false;
+  private hasOtherClass = false;
 
   /** `progress` is called after each short part of the work. */
   constructor(context: ObjectContext, hashmap: Hashmap, progress: () => void) {
     this.context = context;
+    this.target = classField(classOfUpload(context));
     this.hashmap = hashmap;
     this.progress = progress;
     this.retained = new RetainedBlocks(context, (sha256) => this.sources.has(sha256), progress);
@@ -101,7 +108,7 @@ export class HashmapBlocks {
 
   /** Whether `pieces` may have to write blocks. */
   get mayCopy(): boolean {
-    return this.retained.hasRanges;
+    return this.retained.hasRanges || this.hasOtherClass;
   }
 
   /** Must be called first, and once. Reads no data. Returns whether each hash has a block. */
@@ -115,7 +122,7 @@ export class HashmapBlocks {
     });
     const usesIndex = await mayUseHashIndex(this.context);
     for (const hashes of pagesOf([...this.sources.keys()], this.progress)) {
-      const found = await core.index.findHashes({ uploader, usesIndex, target: resource, hashes });
+      const found = await core.index.findHashes({ uploader, usesIndex, target: resource, hashes, ...this.target });
       for (const [place, { posted, indexed, countedBytes, paidBytes = 0, hasEntry }] of found.entries()) {
         Object.assign(this.sources.get(hashes[place]!)!, { posted, readable: indexed === null ? [] : [indexed] });
         if (uploader.account === resource.account) this.takenPostedBytes += countedBytes;
@@ -133,6 +140,9 @@ export class HashmapBlocks {
       const piece = retained.pieces.get(sha256);
       if (piece !== undefined) sources.readable.unshift(piece.shared);
       sources.readable = sources.readable.filter(({ block }) => !damage.isDamaged(block));
+      this.hasOtherClass ||= [sources.posted, ...sources.readable].some(
+        (each) => each && !isSameClass(each, this.target),
+      );
       isComplete &&= sources.posted !== null || sources.readable.length > 0 || retained.canCopy(sha256);
     });
     return isComplete;
@@ -185,8 +195,11 @@ export class HashmapBlocks {
   private async pieceOf(sha256: string, length: number, write: WritePiece | null): Promise<NewPiece | null> {
     const sources = this.sources.get(sha256);
     if (sources === undefined) return zeroPiece(length);
-    const obtain = async () =>
-      (await this.share(sha256, length, sources)) ?? (write && this.retained.copy(sha256, length, write));
+    const obtain = async () => {
+      const piece = await this.share(sha256, length, sources);
+      if (piece === null) return write && this.retained.copy(sha256, length, write);
+      return isSameClass(piece, this.target) ? piece : rewritePiece(this.context, piece, write!);
+    };
     if (sources.uses === 1 || length < BLOCK_BYTES) return obtain();
     sources.fullPiece ??= obtain();
     return sources.fullPiece;
@@ -202,16 +215,17 @@ export class HashmapBlocks {
       const { block } = shared;
       if (
         retained?.length === length &&
+        isSameClass(shared, this.target) &&
         isSameBlock(retained.shared.block, block) &&
         !data.healer.record.isDamaged(block)
       )
-        return { ...retained, block, sha256, shared };
-      const checksums = await this.inspect(block, length, sha256);
+        return { ...retained, block, sha256, shared, ...this.target };
+      const checksums = await this.inspect(shared, length, sha256);
       if (checksums !== null) {
         await this.healOthers(sha256, block);
-        return { length, block, sha256, checksums, shared };
+        return { length, block, sha256, checksums, shared, ...classField(shared.class) };
       }
-      if (length < BLOCK_BYTES && (await this.inspect(block, BLOCK_BYTES, sha256)))
+      if (length < BLOCK_BYTES && (await this.inspect(shared, BLOCK_BYTES, sha256)))
         throw new ObjectError('block-length');
       data.reader.mismatches++;
       await data.healer.report(hashedReport(block, sha256));
@@ -221,9 +235,9 @@ export class HashmapBlocks {
     }
   }
 
-  private inspect(block: ObjectName, length: number, sha256: string): Promise<string | null> {
+  private inspect({ block, class: className }: HeldBlock, length: number, sha256: string): Promise<string | null> {
     const { context } = this;
-    return checksumsIfIntact(context.core.data.reader, { block, length, sha256 }, (chunks) =>
+    return checksumsIfIntact(context.core.data.reader, { block, length, sha256, ...classField(className) }, (chunks) =>
       pacedChunks(context, chunks),
     );
   }
@@ -232,9 +246,9 @@ export class HashmapBlocks {
   private async healOthers(sha256: string, intact: ObjectName): Promise<void> {
     const { healer } = this.context.core.data;
     await healer.offer(sha256, intact);
-    const block = this.retained.pieces.get(sha256)?.shared.block;
-    if (block === undefined || isSameBlock(block, intact)) return;
-    if ((await this.inspect(block, BLOCK_BYTES, sha256)) === null) await healer.heal(block, sha256, intact);
+    const held = this.retained.pieces.get(sha256)?.shared;
+    if (held === undefined || isSameBlock(held.block, intact)) return;
+    if ((await this.inspect(held, BLOCK_BYTES, sha256)) === null) await healer.heal(held.block, sha256, intact);
   }
 }
 

@@ -1,6 +1,8 @@
 /** Uploads by hashmap: the client posts the blocks that the server lacks, and describes the object by their hashes. */
+
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Committed, NewContent, Refused } from '../calls.ts';
+import { classField, classOf } from '../core/classes.ts';
 import { withoutStaleMd5s } from '../core/client-md5s.ts';
 import type { Conditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
@@ -8,6 +10,9 @@ import { MerkleHash } from '../core/hashes.ts';
 import type { Identity } from '../core/identity.ts';
 import { BLOCK_BYTES, ZERO_HASH } from '../core/pieces.ts';
 import type { CommitIds } from '../data/object-data.ts';
+import type { ContainerName } from '../sharing/records.ts';
+import { requireClass } from './classes.ts';
+import { peekContainer } from './containers.ts';
 import { confirmAuthorized, type ObjectCore, openOther } from './context.ts';
 import { DamagedBlocks, forEachHash, type Hashmap, HashmapBlocks, requireUser, uploaderOf } from './hashmap-blocks.ts';
 import { checkTarget, commitWritten, type ObjectContext, prepareWrite, targetOf, writerOf } from './objects.ts';
@@ -41,6 +46,7 @@ export async function putHashmap(
   const fields = { ...upload, conditions: await prepareWrite(opened, upload) };
   checkTarget(opened, fields);
   requireUser(opened);
+  await requireClass(opened, targetOf(opened));
   const hashmap = checked(await readHashmap());
   const merkle = await merkleOf(opened, hashmap);
   // The MD5 is unknown. Clients recognize the form of a multipart upload's ETag, and do not compare it with one.
@@ -89,11 +95,22 @@ async function assemble(
   const commit = async (content: NewContent & CommitIds) => {
     await confirmAuthorized(context);
     const charges = { takenPostedBytes: blocks.takenPostedBytes, pending: blocks.pending };
-    return commitWritten(context, { ...resource, ...content, ...fields, ...charges, ...writerOf(context) });
+    return commitWritten(context, {
+      ...resource,
+      ...content,
+      ...fields,
+      ...blocks.target,
+      ...charges,
+      ...writerOf(context),
+    });
   };
   try {
     return await (blocks.mayCopy
-      ? core.data.assembleWriting<Committed>(targetOf(context), (write) => blocks.pieces(write), commit)
+      ? core.data.assembleWriting<Committed>(
+          targetOf(context, classOf(blocks.target)),
+          (write) => blocks.pieces(write),
+          commit,
+        )
       : core.data.assemble<Committed>(resource.account, blocks.pieces(null), commit, targetOf(context)));
   } catch (error) {
     if (error instanceof DamagedBlocks) return null;
@@ -117,11 +134,13 @@ async function merkleOf(context: ObjectContext, { hashes }: Hashmap): Promise<st
 
 /**
  * Stores the blocks of a body for the user's later hashmaps, and returns their hashes. A block that no 409 has asked
- * for is charged to the user's own account, or refused with `mustBeRequested`.
+ * for is charged to the user's own account, or refused with `mustBeRequested`. The blocks go to the class of
+ * `bucket`, where the hashmap is most likely to follow.
  */
 export async function postBlocks(
   core: ObjectCore,
   identity: Identity,
+  bucket: ContainerName,
   body: AsyncIterable<Uint8Array>,
   length: number | null,
   mustBeRequested: boolean,
@@ -129,8 +148,11 @@ export async function postBlocks(
   const uploader = uploaderOf(identity);
   if ((length ?? 0) > MAX_HASHES * BLOCK_BYTES) throw new ObjectError('too-many-blocks');
   if (mustBeRequested && !(await core.index.mayAwaitBlocks({ uploader }))) throw new ObjectError('unrequested-block');
+  const record = core.data.classes.needsLookup ? await peekContainer(core, bucket.account, bucket.container) : null;
+  const target = { account: uploader.account, ...classField(record?.class) };
+  await requireClass({ core }, target);
   const hashes: string[] = [];
-  const result = await core.data.writeBlocks(body, length, uploader.account, async (piece, generation) => {
+  const result = await core.data.writeBlocks(body, length, target, async (piece, generation) => {
     if (hashes.push(piece.sha256!) > MAX_HASHES) throw new ObjectError('too-many-blocks');
     return piece.block === null ? null : core.index.postBlock({ uploader, generation, piece, mustBeRequested });
   });

@@ -2,14 +2,17 @@
  * Changes the metadata of an object. The metadata is part of the version, and a manifest header even replaces its
  * content. A client that may not destroy a version therefore adds a new one.
  */
+
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Committed, Refused } from '../calls.ts';
+import { classField, classOf } from '../core/classes.ts';
 import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
 import { type MetadataChange, mergeMetadata, metadataOfCopy } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import { isLocked } from '../core/locks.ts';
 import { isManifest, MANIFEST_HEADER, NO_SEGMENTS_HEADER } from '../core/manifests.ts';
 import { isKept } from '../core/versions.ts';
+import { requireClass } from './classes.ts';
 import { openOther } from './context.ts';
 import { allowsEffect, enforceEffect, enforceWrite, mayWritePublic } from './effects.ts';
 import { manifestHeaders } from './large/dynamic.ts';
@@ -62,7 +65,7 @@ async function update(context: ObjectContext, describe: () => Update): Promise<R
   return core.index.changeObject({ ...resource, ...described, conditions, ...manifestWriter });
 }
 
-/** The new version has the content and the tags of the current one. */
+/** The new version has the content, the class and the tags of the current one. */
 async function addVersion(
   context: ObjectContext,
   { conditions, isMerge, ...described }: Update,
@@ -97,11 +100,13 @@ async function addVersion(
   const commit = {
     ...resource,
     ...metadataOfCopy(change, record),
+    ...classField(record.class),
     ...policy,
     ...(writer && { writer }),
     conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
   };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
+  if (snapshot === null) await requireClass(context, record);
   const result = await (snapshot === null
     ? data.write<Committed>(
         pacedChunks(context, data.read(record, 0, size)),
@@ -112,7 +117,7 @@ async function addVersion(
           await enforceRenewal(context, record);
           return index.commit(version);
         },
-        targetOf(context),
+        targetOf(context, classOf(record)),
       )
     : data.copy<Committed>((ids) => index.copySnapshot({ ...commit, ...ids, snapshotId: snapshot.id })));
   return 'refused' in result && result.refused === 'unmet' ? { refused: 'stale-source' } : result;

@@ -1,6 +1,7 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
 
 import type { Commit, Committed, Refused, Removed, Request, UploadCommit } from '../calls.ts';
+import { classField, isSameClass, withClass } from '../core/classes.ts';
 import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
@@ -12,6 +13,7 @@ import { writerName } from '../core/writers.ts';
 import type { UploadTarget } from '../data/object-data.ts';
 import type { StoredObject } from '../data/stored-object.ts';
 import { reachesOldVersions } from '../policy/permissions.ts';
+import { classOfUpload, requireClass, rewriteContent } from './classes.ts';
 import {
   enforce,
   NOT_LOOKED_UP,
@@ -46,7 +48,8 @@ export async function getObject(context: ObjectContext): Promise<StoredObject> {
   return own.record !== undefined && isManifest(own.record) ? openLargeObject(context, own.record) : own;
 }
 
-export interface Upload extends Metadata, Pick<ObjectRecord, 'slo'>, Pick<Commit, 'moved' | 'origin'> {
+/** Without a class, it takes that of the bucket. */
+export interface Upload extends Metadata, Pick<ObjectRecord, 'slo' | 'class'>, Pick<Commit, 'moved' | 'origin'> {
   readonly body: AsyncIterable<Uint8Array> | undefined;
   /** Null if the client has not declared it. */
   readonly length: number | null;
@@ -59,12 +62,17 @@ export interface Upload extends Metadata, Pick<ObjectRecord, 'slo'>, Pick<Commit
 
 export async function putObject(
   context: ObjectContext,
-  { body, length, md5, checksum: checksumOf, ...upload }: Upload,
+  { body, length, md5, checksum: checksumOf, class: requested, ...upload }: Upload,
 ): Promise<Committed> {
   const { core, resource } = context;
   if ((length ?? 0) > MAX_OBJECT_BYTES) throw new ObjectError('too-large');
-  const fields = { ...upload, conditions: await prepareWrite(context, upload) };
+  const target = targetOf(context, requested);
+  const assumption =
+    context.found === NOT_LOOKED_UP && requested === undefined && ({ assumesDefaultClass: true } as const);
+  const conditions = await prepareWrite(context, upload);
+  const fields = { ...upload, ...classField(target.class), ...assumption, conditions };
   checkTarget(context, fields);
+  await requireClass(context, target);
   const maxBytes = await checkQuota(context, length ?? 0);
   const authorized = whileAuthorized(context, body);
   const result = await core.data.write<Committed>(
@@ -76,7 +84,7 @@ export async function putObject(
       const checksum = checksumOf?.();
       return commitUnderPolicy(context, { ...resource, ...written, ...fields, ...(checksum && { checksum }) });
     },
-    targetOf(context),
+    target,
   );
   return unlessRefused(result);
 }
@@ -89,7 +97,17 @@ export async function commitUnderPolicy(opened: ObjectContext, upload: UploadCom
     rememberPolicy(context.core.index, context.resource, true);
     context = await openOther(opened, 'write', opened.resource);
     enforceWrite(context, upload);
+    if (upload.assumesDefaultClass) return commitInBucketClass(context, upload);
   }
+}
+
+/** A gateway that has not noticed the first class yet may have written a small upload in the wrong one. */
+function commitInBucketClass(context: ObjectContext, { assumesDefaultClass: _, ...upload }: UploadCommit) {
+  const target = targetOf(context);
+  if (isSameClass(target, upload)) return commitUnderPolicy(context, upload);
+  return rewriteContent<Committed>(context, upload, target, (content) =>
+    commitUnderPolicy(context, withClass({ ...upload, ...content }, classOfUpload(context))),
+  );
 }
 
 /**
@@ -133,10 +151,16 @@ export function checkTarget(context: ObjectContext, fields: Pick<Upload, 'header
 }
 
 /** A request uses the upload memory of the client's account, or else of the target's. */
-export function targetOf({ principal, resource: { account }, found }: RequestContext): UploadTarget {
+export function targetOf(context: RequestContext, requestedClass?: string): UploadTarget {
+  const {
+    principal,
+    resource: { account },
+    found,
+  } = context;
   const isDeduplicated = found.container?.headers[DEDUPLICATION_POLICY] !== 'none';
   const tenancy = found === NOT_LOOKED_UP ? undefined : (found.account?.tenancy ?? 0);
-  return { account, tenancy, tenant: principal.identity?.account ?? account, isDeduplicated };
+  const tenant = principal.identity?.account ?? account;
+  return { account, tenancy, tenant, isDeduplicated, ...classField(classOfUpload(context, requestedClass)) };
 }
 
 /** Returns the fields of a commit that depend on the client and its rights. */

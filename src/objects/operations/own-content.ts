@@ -1,4 +1,5 @@
 /** An object as it is stored. For a large object that is its manifest, not the content of its segments. */
+import { classField } from '../core/classes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { md5Of } from '../core/manifests.ts';
 import type { ObjectRecord } from '../core/records.ts';
@@ -27,7 +28,17 @@ export function ownContentOf(core: ObjectCore, name: string, record: ObjectRecor
   const { size: bytes, etag, contentType, modifiedAtMs, snapshot } = record;
   const content = { hasMd5: isMd5(etag), record, ...(snapshot !== null && { snapshotId: snapshot.id }) };
   const read = (start: number, end: number) => core.data.read(record, start, end, turnsOf(core));
-  return { name, bytes, etag, contentType, modifiedAtMs, ...content, metadata: record, read };
+  return {
+    name,
+    bytes,
+    etag,
+    contentType,
+    modifiedAtMs,
+    ...content,
+    ...classField(record.class),
+    metadata: record,
+    read,
+  };
 }
 
 export function existingRecord({ found }: RequestContext<ObjectKey>): ObjectRecord {

@@ -11,7 +11,7 @@ export type ObjectErrorReason =
   | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'read-only' | 'rate-limited')
   | ('account-name' | 'container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-range')
   | ('block-count' | 'block-length' | 'too-many-blocks' | 'hashmap-mismatch' | 'hashmaps-busy')
-  | ('manifest-account' | 'own-segment' | 'needed-segment' | 'other-policy' | 'restricted-key');
+  | ('manifest-account' | 'own-segment' | 'needed-segment' | 'other-policy' | 'restricted-key' | 'no-class');
 
 /** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */
 export class ObjectError extends Error {

@@ -145,7 +145,7 @@ export function hashesStep({ records, findings }: StepContext): RebuildStep {
     if (counted.length === 0) return [];
     // The pages of a list without its first record have no known account.
     const account = record.kind === 'l' ? (lists.list?.account ?? '') : toText(record.names[0]!);
-    return counted.map((piece) => nameOf(toByteString(hashKey(piece.sha256, account)), piece));
+    return counted.map((piece) => nameOf(toByteString(hashKey(piece.sha256, account, piece.class)), piece));
   };
 
   const recount = async (entries: readonly RecordOf<'h'>[]) => {

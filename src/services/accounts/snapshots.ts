@@ -29,7 +29,8 @@ export async function snapshotPage(registry: Registry, account: string | null, a
   const rows: SnapshotRow[] = [];
   await visitInSlices(candidatesOf(registry, { account: account ?? undefined }, after), (record) => {
     const { id, name, sizeBytes, createdAt } = record;
-    if (isSnapshotOf(record, account)) rows.push({ id, name, sizeBytes, createdAt });
+    if (isSnapshotOf(record, account))
+      rows.push({ id, name, sizeBytes, createdAt, ...(record.class && { class: record.class }) });
     return rows.length < SNAPSHOTS_PER_PAGE;
   });
   return rows;

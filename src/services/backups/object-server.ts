@@ -9,8 +9,8 @@ import {
   type PieceData,
   type RESTORE_METHODS,
 } from '../../backup/objects/protocol.ts';
-import { type Clock, forEachBounded, type VolumeId } from '../../base/index.ts';
-import type { BlockStore } from '../../blocker/index.ts';
+import { type Clock, DEFAULT_CLASS, forEachBounded, type VolumeId } from '../../base/index.ts';
+import { type BlockStore, unknownClass } from '../../blocker/index.ts';
 import {
   AccessFilter,
   bucketsOf,
@@ -89,7 +89,8 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
   let copies: CopyOptions | undefined;
   let present: AsyncGenerator<PresentName>;
   return {
-    beginRestore(options) {
+    async beginRestore(options) {
+      const chooseClass = await classChooser(blockStore, options.class);
       const { dryRun, acceptLoss, undelete } = options;
       copies = options.copies;
       present = presentNames(host, copies);
@@ -110,11 +111,12 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
           undelete,
           copies,
           confirmTenant,
+          chooseClass,
           keepsRevocations: (account) => tenants.get(account)?.keepsRevocations === true,
           report: (list, ...problem) => lists[list].add(...problem),
         },
       );
-      return { restoresFolders: true, findsCopies: true };
+      return { restoresFolders: true, findsCopies: true } as const;
     },
     scanPresent: () => takeNames(present),
     rescanPresent({ accounts }) {
@@ -146,6 +148,15 @@ export function restoreServer(host: TransferHost): Handlers<typeof RESTORE_METHO
       };
     },
   };
+}
+
+/** See `RestoreContext.chooseClass`. A store without classes ignores them. */
+async function classChooser({ classes }: BlockStore, given: string | undefined) {
+  if (classes === undefined) return () => DEFAULT_CLASS;
+  const open = (await classes.list()).filter(({ closedAt }) => closedAt === undefined);
+  const names = new Set([DEFAULT_CLASS, ...open.map(({ name }) => name)]);
+  if (given !== undefined && !names.has(given)) throw unknownClass(given);
+  return (recorded: string) => given ?? (names.has(recorded) ? recorded : null);
 }
 
 async function removeEmptiedBucket(index: IndexCaller, { account, container }: PresentName, copies: CopyOptions) {

@@ -1,4 +1,5 @@
 /** The admin operations that list and add storage classes. */
+
 import type { ClassView } from '../../api/classes.ts';
 import type { AdminHandlers, Input } from '../../api/handlers.ts';
 import { ArchipelagoError, DEFAULT_CLASS, DEFAULT_S3_CLASS, requireFeature } from '../../base/index.ts';
@@ -7,12 +8,14 @@ import { CLASS_TIMEOUT_MS } from '../../cluster/class-methods.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type ClassRecord, classOf } from '../../registry/index.ts';
+import { bucketClassHandlers } from './bucket-classes.ts';
 import { type ClassRemovalOptions, removeClass } from './removal.ts';
 
 type ClassOptions = ClassRemovalOptions & { readonly config: NodeConfig };
 
 export function classHandlers(cluster: ClusterAccess, options: ClassOptions) {
   return {
+    ...bucketClassHandlers(cluster, options.files),
     listClasses: () => listClasses(cluster, options),
     createClass: ({ body }) => createClass(cluster, options, body),
     removeClass: ({ name, query }, { signal }) => removeClass(cluster, options, { name, ...query, signal }),

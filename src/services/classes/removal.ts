@@ -4,20 +4,24 @@
  * Invariant: the store drops a class only if its pool was empty while the class was closed in both the registry and the
  * store. No volume can then write to it, and an upload or a move that does so fails; see `Placement.confirmOpen`.
  */
+
 import type { Output } from '../../api/admin.ts';
 import { ArchipelagoError, DEFAULT_CLASS, pause, plural } from '../../base/index.ts';
 import { unknownClass } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
+import type { IndexCaller } from '../../objects/control-process.ts';
 import { refuseUsedClass } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
+import { refuseBucketClass } from './bucket-classes.ts';
 
 const MAX_COUNTED = 10_000;
 const GC_POLL_MS = 100;
 
 export interface ClassRemovalOptions {
   readonly request: Caller<DataMethods>;
+  readonly files: IndexCaller;
   /** Starts a full GC cycle that includes the deleted objects, and resolves to its number. */
   readonly collect: (signal: AbortSignal) => Promise<number>;
 }
@@ -50,6 +54,7 @@ export async function removeClass(
     name,
     registry.indexes.byClass.ids(name).flatMap((id) => registry.recordById(id) ?? []),
   );
+  await refuseBucketClass(cluster, options.files, name);
   if (entry === undefined && !record?.isClosed && !removal.acceptLoss) throw notListed(name);
   // The class stays open during the long part, so an interruption there changes nothing.
   if (entry !== undefined && (await count(options, removal)) > 0) {
@@ -70,6 +75,7 @@ async function dropFromStore(cluster: ClusterAccess, options: ClassRemovalOption
   try {
     // A concurrent command may have opened the class in the registry, before the store has closed it.
     await cluster.propose({ type: 'closeClass', name });
+    await refuseBucketClass(cluster, options.files, name);
     refuseData(name, await count(options, removal));
   } catch (error) {
     await request('reopenClass', { name });

@@ -129,8 +129,10 @@ export class DiskLayouts {
       }
       const source = 'copyTo' in disk ? await disk.read(core.clock) : disk;
       try {
+        const isOpen = object.class !== undefined && (await core.data.classes.isOpen(object.class));
+        const className = isOpen ? object.class : undefined;
         await core.data.withGeneration((generation) =>
-          this.write(source, limit, generation, control, (layout) =>
+          this.write(source, limit, { generation, className }, control, (layout) =>
             files('layOut', { ...query, upload, disk: layout }),
           ),
         );
@@ -146,11 +148,11 @@ export class DiskLayouts {
   private async write<Result>(
     source: ImageSource,
     limit: UnpackLimit,
-    generation: Generation,
+    { generation, className }: { generation: Generation; className: string | undefined },
     { signal, report }: WorkControl,
     commit: (disk: DiskLayout & { generation: Generation }) => Promise<Result>,
   ): Promise<Result> {
-    const blocks = new DiskBlocks(this.options.blockStore, generation);
+    const blocks = new DiskBlocks(this.options.blockStore, generation, className);
     const sink: ImageSink = {
       sequential: true,
       write: (_, bytes) => blocks.write(bytes),

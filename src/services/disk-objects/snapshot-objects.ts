@@ -72,12 +72,13 @@ function visibleAccount(account: string, reader: Identity): string | null {
   return reader.isOperator && reader.account === account ? null : account;
 }
 
-function objectOf({ id, name, sizeBytes, createdAt }: SnapshotRow): ListedObject {
+function objectOf({ id, name, sizeBytes, createdAt, class: className }: SnapshotRow): ListedObject {
   return {
     name,
     bytes: sizeBytes,
     etag: snapshotTag(id),
     contentType: CONTENT_TYPE,
     modifiedAtMs: Date.parse(createdAt),
+    ...(className && { class: className }),
   };
 }

@@ -12,7 +12,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataChild } from '../../cluster/data-child.ts';
 import type { DiskRequest, LayoutRequest, ObjectDisk } from '../../cluster/objects-methods.ts';
 import { formatByName } from '../../images/formats.ts';
-import type { IndexCaller, ObjectKey } from '../../objects/index.ts';
+import type { IndexCaller, ObjectKey, ObjectRecord } from '../../objects/index.ts';
 import { refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import { requestedClass } from '../classes/requested.ts';
 import { authorizeOpenBucket } from './bucket-access.ts';
@@ -162,7 +162,7 @@ async function cloneObject(
     await cluster.barrier();
     authorizeOpenBucket(registry, principal, key, 'clone from');
   }
-  const given = await requestedClass(cluster, request.class);
+  const given = await requestedClass(cluster, request.class ?? inheritedClass(cluster, object));
   job.commit();
   const fields = {
     generation: disk.generation,
@@ -185,6 +185,12 @@ async function cloneObject(
   if (format === 'auto' && named !== 'raw' && (disk.segmentsBytes ?? object?.size) === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: it was cloned as a raw disk`);
   return record;
+}
+
+/** An object without blocks can outlast its class. */
+function inheritedClass({ registry }: ClusterAccess, object: ObjectRecord | null): string | undefined {
+  const record = object?.class === undefined ? undefined : registry.classes.get(object.class);
+  return record?.isClosed ? undefined : record?.name;
 }
 
 export const volumeBytesOf = ({ size }: ObjectDisk) => Math.ceil(size / SECTOR_BYTES) * SECTOR_BYTES;

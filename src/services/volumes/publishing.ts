@@ -70,7 +70,7 @@ function checkSource(registry: Registry, snapshot: VolumeRecord, { account }: Ob
 
 async function copy(
   files: IndexCaller,
-  { id: snapshotId }: VolumeRecord,
+  { id: snapshotId, class: className }: VolumeRecord,
   key: ObjectKey,
   { tokenId }: Principal,
 ): Promise<Outcome> {
@@ -84,6 +84,7 @@ async function copy(
     return await files('copySnapshot', {
       ...key,
       snapshotId,
+      ...(className && { class: className }),
       ...(tokenId !== undefined && { publisher: { tokenId, account: key.account, bucket: key.container } }),
       upload: newUploadId(),
       generation,

@@ -11,6 +11,7 @@ import { restoreObjects } from '../../../src/backup/objects/restore.ts';
 import type { ObjectContext } from '../../../src/backup/objects/transfer.ts';
 import type { Target } from '../../../src/backup/target/target.ts';
 import { silentLog } from '../../../src/base/index.ts';
+import type { NodeStore } from '../../../src/blocker/index.ts';
 import { retrying } from '../../../src/cluster/index-client.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { readRange } from '../../../src/objects/backup/contents.ts';
@@ -65,8 +66,8 @@ export class Site extends DamagedIndex {
     uploadBytes: 64 * MIB,
   });
 
-  constructor(target: Target) {
-    super();
+  constructor(target: Target, store?: NodeStore) {
+    super(store);
     this.target = target;
   }
 
@@ -93,7 +94,7 @@ export class Site extends DamagedIndex {
       ReadableStream.from([content]),
       content.length,
       (written) => this.call('commit', { ...key, ...written, ...metadata, conditions: {}, ...fields }),
-      { account: key.account, tenant: key.account, isDeduplicated },
+      { account: key.account, tenant: key.account, isDeduplicated, ...(fields.class && { class: fields.class }) },
     );
     expect(result).not.toHaveProperty('refused');
     return content;

@@ -218,7 +218,6 @@ describe('a request that is not implemented', () => {
     await put(world, 'a', 'kept');
     const requests = [
       put(world, 'a', 'new', { ServerSideEncryption: 'AES256' }),
-      put(world, 'a', 'new', { StorageClass: 'GLACIER' }),
       put(world, 'a', 'new', { WriteOffsetBytes: 4 }),
       put(world, 'a', 'new', { WebsiteRedirectLocation: '/b' }),
       remove(world, 'a', { IfMatchSize: 1 }),
@@ -232,6 +231,5 @@ describe('a request that is not implemented', () => {
     for (const method of ['PUT', 'DELETE'])
       expect((await fetch(`${world.endpoint}/bucket/a?invented=1`, { method })).status).toBe(501);
     expect(await read(world, 'a')).toBe('kept');
-    await put(world, 'a', 'new', { StorageClass: 'STANDARD' });
   });
 });

@@ -15,6 +15,7 @@ import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 import { keptSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
 import { type Cleanup, NameCleanup } from '../../../src/objects/index/name-cleanup.ts';
 import { PieceMaps } from '../../../src/objects/index/piece-maps.ts';
+import { backupCalls } from '../../../src/objects/index/restore/backup-calls.ts';
 import { findDisk, storeDisk } from '../../../src/objects/index/stored-disks.ts';
 import type { IndexCaller } from '../../../src/objects/index.ts';
 import { decodeCommand } from '../../../src/registry/codec.ts';
@@ -134,6 +135,7 @@ export async function newAccountCluster(
   const pieceMaps = new PieceMaps({ ...mapOptions, index: objects, clock });
   const cleanup = new NameCleanup(objects, (name) => keeper.apply<'isNameVacant'>({ type: 'isNameVacant', ...name }));
   const indexCalls = Object.assign(Object.create(objects), {
+    scanEntries: (request: never) => backupCalls(objects).scanEntries(request),
     whileVacant: cleanup.run.bind(cleanup),
     accountUsage: (request: { after: string }) => accountUsage(table, request),
     openGeneration,

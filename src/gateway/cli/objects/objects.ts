@@ -1,4 +1,5 @@
 /** `archipelago objects …`: checking and repairing the object index. */
+
 import { type Command, Option } from 'commander';
 import type { IndexCheckView } from '../../../api/admin.ts';
 import { plural } from '../../../base/index.ts';
@@ -6,6 +7,7 @@ import { table } from '../../../terminal/output.ts';
 import { visible } from '../../../terminal/text.ts';
 import { addGroup, addLeaf, type CliSession, type CommandContext } from '../leaf.ts';
 import { withProgress } from '../progress.ts';
+import { addBucketClassCommand } from './class.ts';
 import { addObjectFileCommands } from './files.ts';
 import { describeSuspects } from './suspect-manifests.ts';
 import { addTrashCommands } from './trash.ts';
@@ -24,6 +26,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
   addObjectFileCommands(objects, session);
   addTrashCommands(objects, session);
   addUsageCommand(objects, session);
+  addBucketClassCommand(objects, session);
   addLeaf(objects, session, {
     usage: 'check',
     summary: 'Verify the object index in the store',

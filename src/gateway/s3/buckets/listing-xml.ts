@@ -1,8 +1,10 @@
 /** The rows of listings as XML. A page has a thousand, so each is one template instead of a tree. */
+
 import { NOT_IN_XML } from '../../../base/index.ts';
 import * as core from '../../../objects/index.ts';
 import { S3Error } from '../errors.ts';
 import { etagOf } from '../etags.ts';
+import type { S3Classes } from '../storage-classes.ts';
 import { isoSeconds, renderXml } from '../xml-output.ts';
 
 /** Turns a key, or a part of one, into the text of an element. */
@@ -45,9 +47,9 @@ export function renderRows(
   rows: readonly (core.ListedObject | core.ListedVersion | core.Subdirectory)[],
   encode: KeyEncoder,
   owner: string | null,
+  classes: S3Classes,
 ): string {
   const ownerXml = owner === null ? '' : renderXml({ Owner: { ID: owner, DisplayName: owner } });
-  const end = `${ownerXml}<StorageClass>STANDARD</StorageClass>`;
   let [objects, prefixes] = ['', ''];
   // Neighbors are often from the same second.
   let [second, time] = [Number.NaN, ''];
@@ -61,6 +63,7 @@ export function renderRows(
       time = `</Key><LastModified>${isoSeconds(row.modifiedAtMs)}</LastModified>`;
     }
     const start = `<Key>${encode(row.name)}${time}`;
+    const end = `${ownerXml}<StorageClass>${classes.get(row.class)}</StorageClass>`;
     const content = `<ETag>${etagOf(row)}</ETag><Size>${row.bytes}</Size>${end}`;
     if ('isLatest' in row) {
       const version = `${start}<VersionId>${core.idOf(row)}</VersionId><IsLatest>${row.isLatest}</IsLatest>`;

@@ -1,8 +1,10 @@
 /** ListObjects, ListObjectsV2 and ListObjectVersions. */
+
 import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { S3Error } from '../errors.ts';
 import { bucketRoutes, type S3Request } from '../request.ts';
+import { s3ClassesOf } from '../storage-classes.ts';
 import { parseVersionId } from '../versions.ts';
 import { renderXml, xmlResponse } from '../xml-output.ts';
 import { decodeToken, encodeToken, parsePageSize } from './listing-query.ts';
@@ -49,7 +51,7 @@ async function listObjects({ query }: S3Request, context: core.ContainerContext)
     renderHead(context, listing, last) +
       renderKeys({ Prefix: prefix }, encodingType === undefined ? encode : urlEncodeSparingly) +
       renderKeys({ Marker: marker, NextMarker: nameOf(last) }, encode) +
-      renderRows(rows, encode, context.resource.account),
+      renderRows(rows, encode, context.resource.account, await s3ClassesOf(context, rows)),
   );
 }
 
@@ -65,7 +67,7 @@ async function listObjectsV2({ query }: S3Request, context: core.ContainerContex
     renderHead(context, listing, last) +
       renderKeys({ Prefix: listing.prefix, StartAfter: startAfter || undefined }, listing.encode) +
       renderXml({ ContinuationToken: token, NextContinuationToken: nextToken, KeyCount: rows.length }) +
-      renderRows(rows, listing.encode, owner),
+      renderRows(rows, listing.encode, owner, await s3ClassesOf(context, rows)),
   );
 }
 
@@ -82,7 +84,7 @@ async function listVersions({ query }: S3Request, context: core.ContainerContext
     renderHead(context, listing, last) +
       renderKeys({ Prefix: prefix, KeyMarker: marker, NextKeyMarker: nameOf(last) }, encode) +
       renderXml({ VersionIdMarker: versionMarker ?? '', NextVersionIdMarker: nextVersion }) +
-      renderRows(rows, encode, context.resource.account),
+      renderRows(rows, encode, context.resource.account, await s3ClassesOf(context, rows)),
   );
 }
 

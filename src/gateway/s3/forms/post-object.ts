@@ -1,4 +1,5 @@
 /** PostObject: an upload from an HTML form. The fields have the credentials and all that a PUT has in its headers. */
+
 import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { authenticateForm } from '../auth/forms.ts';
@@ -10,6 +11,7 @@ import { expirationHeaders } from '../expiration.ts';
 import { describeObject } from '../metadata.ts';
 import { uploadHeaders, writeConditions } from '../objects.ts';
 import { empty, headerOf, type Route, type S3Request } from '../request.ts';
+import { requestedClass } from '../storage-classes.ts';
 import { MAX_OBJECT_TAGS, parseTagging } from '../tags.ts';
 import { refuseUnsupportedHeaders } from '../unsupported.ts';
 import { parseXml } from '../xml-input.ts';
@@ -65,9 +67,11 @@ async function upload(received: S3Request, form: Form): Promise<HttpResponse> {
   const context = (await openContext(request, { action: 'write', permission: 's3:PutObject' })) as core.ObjectContext;
   const metadata = withTags(describeObject({ ...received, headers }), fields.get('tagging'));
   if (metadata.attributes?.isPublic) await requireBucketName(context);
+  const classified = await requestedClass({ ...received, headers });
   const body = openEmbeddedBody(withinRange(form.file, policy ?? ANY_SIZE), headers);
   const committed = await core.putObject(context, {
     ...metadata,
+    ...classified,
     conditions: writeConditions({ ...request, headers: { ...received.headers, ...headers } }, context),
     body: body.chunks,
     length: null,

@@ -1,10 +1,12 @@
 /** ListParts and ListMultipartUploads. */
+
 import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { parsePageSize } from '../buckets/listing-query.ts';
 import { keyEncoder, renderKeys, renderRows } from '../buckets/listing-xml.ts';
 import { etagOf } from '../etags.ts';
 import type { S3Request } from '../request.ts';
+import { s3ClassesOf, s3ClassOf } from '../storage-classes.ts';
 import { isoSeconds, isoTime, renderXml, type XmlTree, xmlResponse } from '../xml-output.ts';
 import { checksumElement, schemeElements } from './checksums.ts';
 import { MAX_ROWS, parseCount, uploadIdOf } from './parameters.ts';
@@ -21,7 +23,7 @@ export async function listParts(request: S3Request, context: core.ObjectContext)
     Bucket: upload.key.container,
     Key: upload.key.name,
     UploadId: upload.key.id,
-    ...settingElements(upload.key.account, upload.settings),
+    ...settingElements(upload.key.account, upload.settings, await s3ClassOf(request, upload.settings)),
     PartNumberMarker: after,
     // The JavaScript SDK asks for more pages for as long as it gets a marker.
     NextPartNumberMarker: isTruncated ? parts.at(-1)!.number : undefined,
@@ -58,11 +60,12 @@ export async function listUploads({ query }: S3Request, context: core.ContainerC
     EncodingType: encoding,
     IsTruncated: limit > 0 && found.length > limit,
   });
+  const classes = await s3ClassesOf(context, rows);
   const uploads = rows.flatMap((row) => {
     if ('subdir' in row) return [];
     const fields = {
       UploadId: row.id,
-      ...settingElements(context.resource.account, row),
+      ...settingElements(context.resource.account, row, classes.get(row.class)!),
       Initiated: isoTime(row.createdAtMs),
     };
     return `<Upload>${renderKeys({ Key: row.name }, encode)}${renderXml(fields)}</Upload>`;
@@ -71,17 +74,22 @@ export async function listUploads({ query }: S3Request, context: core.ContainerC
     rows.filter((row) => 'subdir' in row),
     encode,
     null,
+    classes,
   );
   return xmlResponse('ListMultipartUploadsResult', head + renderKeys(keys, encode) + uploads.join('') + prefixes);
 }
 
-function settingElements(account: string, { initiator, checksum }: Omit<core.UploadSettings, 'metadata'>): XmlTree {
+function settingElements(
+  account: string,
+  { initiator, checksum }: Omit<core.UploadSettings, 'metadata'>,
+  storageClass: string,
+): XmlTree {
   const named = (id: string) => ({ ID: id, DisplayName: id });
   const initiatingAccount = initiator?.split(':')[0] ?? account;
   return {
     Initiator: named(initiatingAccount),
     Owner: named(account),
-    StorageClass: 'STANDARD',
+    StorageClass: storageClass,
     ...schemeElements(checksum),
   };
 }

@@ -1,10 +1,12 @@
 /** GetObjectAttributes. */
+
 import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { openObject } from '../downloads.ts';
 import { S3Error } from '../errors.ts';
 import { etagOf, parseConditions } from '../etags.ts';
 import { headerOf, type S3Request } from '../request.ts';
+import { s3ClassOf } from '../storage-classes.ts';
 import { httpTime, versionHeaders } from '../versions.ts';
 import { type XmlTree, xmlResponse } from '../xml-output.ts';
 import { checksumElement, checksumWithType } from './checksums.ts';
@@ -30,7 +32,7 @@ export async function getObjectAttributes(request: S3Request, opened: core.Objec
     ETag: etagOf(object).slice(1, -1),
     Checksum: record?.checksum && checksumWithType(record.checksum),
     ObjectParts: record?.partCount && wanted.includes('ObjectParts') ? await partElements(request, record) : undefined,
-    StorageClass: 'STANDARD',
+    StorageClass: await s3ClassOf(request, object),
     ObjectSize: object.bytes,
   };
   const selected = Object.entries(attributes).filter(([name]) => wanted.includes(name));

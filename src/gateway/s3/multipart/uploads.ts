@@ -1,4 +1,5 @@
 /** CreateMultipartUpload, UploadPart, UploadPartCopy and AbortMultipartUpload. */
+
 import * as core from '../../../objects/index.ts';
 import type { HttpResponse } from '../../object-http/exchange.ts';
 import { checksumHeader } from '../body/checksums.ts';
@@ -9,13 +10,15 @@ import { etagOf } from '../etags.ts';
 import { describeObject } from '../metadata.ts';
 import { empty, headerOf, type S3Request } from '../request.ts';
 import { respondEventually } from '../slow-responses.ts';
+import { requestedClass } from '../storage-classes.ts';
 import { isoSeconds, xmlResponse } from '../xml-output.ts';
 import { checksumElement, requestedScheme, startChecksum, typeOf } from './checksums.ts';
 import { parseCopyRange, parsePartNumber, uploadIdOf } from './parameters.ts';
 
 export async function createUpload(request: S3Request, context: core.ObjectContext): Promise<HttpResponse> {
   const checksum = requestedScheme(request);
-  const id = await core.createUpload(context, { metadata: describeObject(request), ...(checksum && { checksum }) });
+  const settings = { metadata: describeObject(request), ...(checksum && { checksum }) };
+  const id = await core.createUpload(context, { ...settings, ...(await requestedClass(request)) });
   const { container, name } = context.resource;
   const headers = checksum && {
     'x-amz-checksum-algorithm': checksum.algorithm,

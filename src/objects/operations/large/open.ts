@@ -1,5 +1,6 @@
 /** Turns a manifest into the object that its segments form. A manifest alone grants no access to them. */
 
+import { classField } from '../../core/classes.ts';
 import { type Conditions, exactTime } from '../../core/conditions.ts';
 import type { ObjectKey } from '../../core/keys.ts';
 import { type ByteRange, isManifest } from '../../core/manifests.ts';
@@ -30,6 +31,7 @@ export async function openLargeObject(reader: RequestContext<ObjectKey>, record:
     contentType,
     modifiedAtMs,
     hasMd5: false,
+    ...classField(record.class),
     metadata: record,
     large: {
       kind: slo === undefined ? 'dynamic' : 'static',

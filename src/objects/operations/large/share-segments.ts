@@ -1,6 +1,8 @@
 /** Copies the content of a large object without writing data: the copy shares the pieces of the segments. */
+
 import { createHash } from 'node:crypto';
 import type { NewContent, Refused } from '../../calls.ts';
+import { type Classified, isSameClass } from '../../core/classes.ts';
 import { objectKey } from '../../core/keys.ts';
 import { hasPieces, holderOf, type NewPiece } from '../../core/pieces.ts';
 import type { CommitIds, UploadTarget } from '../../data/object-data.ts';
@@ -17,13 +19,16 @@ const MIN_AVERAGE_BYTES = 1 << 20;
  */
 const MAX_MD5_BYTES = 5 * 2 ** 30;
 
-const isShareable = ({ object, start, end }: Segment): boolean =>
-  object.record !== undefined && hasPieces(object.record) && end - start === object.bytes;
+const isShareable = ({ object, start, end }: Segment, target: Classified): boolean =>
+  object.record !== undefined &&
+  hasPieces(object.record) &&
+  end - start === object.bytes &&
+  isSameClass(object, target);
 
-export async function canShareSegments(bytes: number, large: LargeObject): Promise<boolean> {
+export async function canShareSegments(bytes: number, large: LargeObject, target: Classified): Promise<boolean> {
   let count = 0;
   for await (const segment of large.segments())
-    if (!isShareable(segment) || count++ * MIN_AVERAGE_BYTES > bytes) return false;
+    if (!isShareable(segment, target) || count++ * MIN_AVERAGE_BYTES > bytes) return false;
   return true;
 }
 
@@ -40,7 +45,7 @@ export function shareSegments<Result extends object>(
   async function* pieces(): AsyncGenerator<NewPiece> {
     for await (const segment of source.large!.segments()) {
       const { key, object } = segment;
-      if (!isShareable(segment)) throw new SegmentError(key!, 'is a segment that has changed');
+      if (!isShareable(segment, target)) throw new SegmentError(key!, 'is a segment that has changed');
       if (md5 !== null) for await (const chunk of read(object)) md5.update(chunk);
       yield* data.reader.pieces(object.record!, holderOf(objectKey(key!)));
       count++;

@@ -1,6 +1,8 @@
 /** Creates and deletes static large objects. */
+
 import { forEachBounded } from '../../../base/index.ts';
 import type { Committed } from '../../calls.ts';
+import type { Classified } from '../../core/classes.ts';
 import { type Conditions, evaluateConditions } from '../../core/conditions.ts';
 import type { Metadata } from '../../core/copies.ts';
 import type { ObjectKey } from '../../core/keys.ts';
@@ -57,7 +59,7 @@ export class InvalidSegments extends Error {
   }
 }
 
-export interface ManifestUpload extends Metadata {
+export interface ManifestUpload extends Metadata, Classified {
   readonly entries: readonly RequestedEntry[];
   /** The ETag that the client expects for the large object. */
   readonly etag: string | undefined;

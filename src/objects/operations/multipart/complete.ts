@@ -1,6 +1,8 @@
 /** Turns the parts of a multipart upload into an object. */
+
 import { AccountOverload } from '../../account-overload.ts';
 import type { Committed, Refused } from '../../calls.ts';
+import { classField } from '../../core/classes.ts';
 import type { Conditions } from '../../core/conditions.ts';
 import type { ObjectRecord } from '../../core/records.ts';
 import type { ListedPart } from '../../multipart/calls.ts';
@@ -70,6 +72,7 @@ async function complete(upload: OpenUpload, completion: CompletionRequest): Prom
   const { metadata } = settings;
   const fields = {
     ...metadata,
+    ...classField(settings.class),
     conditions: await prepareWrite(context, { ...metadata, conditions: completion.conditions }),
   };
   checkTarget(context, fields);

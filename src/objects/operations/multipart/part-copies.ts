@@ -1,7 +1,8 @@
-/** Copies a range of an object into a part. If the range consists of whole pieces, the part shares their blocks. */
+/** Copies a range of an object into a part. The part shares the blocks of whole pieces in the class of its upload. */
 
 import { createHash } from 'node:crypto';
 import type { PieceCalls, Refused } from '../../calls.ts';
+import { isSameClass } from '../../core/classes.ts';
 import { type Conditions, evaluateConditions } from '../../core/conditions.ts';
 import { type ObjectKey, objectKey } from '../../core/keys.ts';
 import type { ByteRange } from '../../core/manifests.ts';
@@ -60,7 +61,8 @@ export async function copyPart(upload: OpenUpload, copy: PartCopy): Promise<Stor
   const record = selected.found.object;
   const isOld = record !== null && record.upload !== opened.found.object?.upload;
   const ranges = rangesOf(source, isOld ? versionKey(from, numberOf(record)) : objectKey(from), range);
-  const pieces = await wholePieces(upload.context.core.index, ranges, length);
+  const whole = await wholePieces(upload.context.core.index, ranges, length);
+  const pieces = whole?.every((piece) => piece.block === null || isSameClass(piece, upload.settings)) ? whole : null;
   const origin = await protectSource(selected, upload.context, { isOld, object: upload.settings.metadata });
   const described = async () => ({ ...(await digestsOf(upload, copy, source, range)), ...origin });
   const shared = pieces && (await sharePart(upload, number, await described(), pieces));

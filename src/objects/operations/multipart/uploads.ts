@@ -1,6 +1,8 @@
 /** Multipart uploads. A principal that may write an object may use every upload for its name. */
+
 import { randomBytes } from 'node:crypto';
 import { LISTED_AT_ONCE } from '../../calls.ts';
+import { classOf, withClass } from '../../core/classes.ts';
 import type { ListQuery, Subdirectory } from '../../core/listing.ts';
 import { MAX_NAME_BYTES, type ObjectRecord } from '../../core/records.ts';
 import { userOfWriter } from '../../core/writers.ts';
@@ -14,6 +16,7 @@ import {
   uploadCharge,
 } from '../../multipart/records.ts';
 import type { CopyOrigin } from '../../sharing/moves.ts';
+import { classOfUpload, requireClass } from '../classes.ts';
 import type { ContainerContext } from '../containers.ts';
 import { enforce, enforceListing, isVirtual, whileAuthorized } from '../context.ts';
 import { checkTarget, type ObjectContext, targetOf, writerOf } from '../objects.ts';
@@ -32,14 +35,16 @@ export interface OpenUpload extends UploadRecord {
 
 export type StoredPart = Pick<ListedPart, 'etag' | 'checksum' | 'modifiedAtMs'>;
 
-/** Returns the id of the new upload. */
+/** Returns the id of the new upload. Without a class, it takes the one that the bucket has now. */
 export async function createUpload(
   context: ObjectContext,
-  settings: Omit<UploadSettings, 'initiator' | 'hiddenSource'>,
+  requested: Omit<UploadSettings, 'initiator' | 'hiddenSource'>,
 ) {
   const { core, resource } = context;
+  const settings = withClass(requested, classOfUpload(context, requested.class));
   checkTarget(context, { ...settings.metadata, conditions: {} });
   await checkQuota(context, 0);
+  await requireClass(context, settings);
   const { writer } = writerOf(context);
   const id = newUploadId(context.wallMs);
   const request = { ...resource, id, settings: { ...settings, ...(writer && { initiator: userOfWriter(writer) }) } };
@@ -86,6 +91,7 @@ export async function putPart(
   const { context, key } = upload;
   const { data, index } = context.core;
   const maxBytes = await checkPart(upload, number, length ?? 0);
+  await requireClass(context, upload.settings);
   const authorized = whileAuthorized(context, body);
   const result = await data.write<StoredPart>(
     length === null ? withinQuota(authorized, maxBytes) : authorized,
@@ -99,7 +105,7 @@ export async function putPart(
       const committed = await index.commitPart({ ...key, ...written, ...digests, ...copied, number });
       return 'refused' in committed ? committed : { ...committed, ...digests };
     },
-    targetOf(context),
+    targetOf(context, classOf(upload.settings)),
   );
   return unlessRefused(result);
 }

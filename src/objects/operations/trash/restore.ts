@@ -197,7 +197,7 @@ async function copyVersion(
   // With a key of its own, the target is looked up: the context has the old version instead of the current object.
   const ends = { from: context.resource, to: { ...context.resource, name: to }, version, asManifest };
   const exposure = mayExpose ? 'allow' : 'refuse';
-  await copyObject({ ...context, trace: undefined }, { ...ends, exposure }, ({ bytes }) => ({
+  await copyObject({ ...context, trace: undefined }, { ...ends, exposure, keepsClass: true }, ({ bytes }) => ({
     ...metadata,
     conditions,
     fromConditions: {},
