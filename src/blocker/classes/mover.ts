@@ -31,15 +31,19 @@ export type Admit = (bytes: number) => Promise<void>;
 const isOvertaken = (error: unknown) => error instanceof ArchipelagoError && error.code === 'stale-epoch';
 
 export class Mover<Of extends Pool = Pool> {
+  /** While it is set, fewer bytes are in flight, because the requests of guests queue behind them in the OSDs. */
+  isYielding = false;
   private readonly placement: Placement<Of>;
   private readonly target: Of;
+  private readonly yieldingFactor: number;
   private readonly stamp: number;
   private readonly buffers = new BufferPool(2 * MAX_BYTES);
   private readonly memory = new Semaphore(Number.POSITIVE_INFINITY, MAX_BYTES);
   private readonly inFlight = new Map<string, Promise<MoveOutcome>>();
 
   /** `run` must be a generation that was allocated for this run. */
-  constructor(placement: Placement<Of>, target: Of, run: Generation) {
+  constructor(placement: Placement<Of>, target: Of, run: Generation, yieldingBytes = MAX_BYTES) {
+    this.yieldingFactor = Math.max(1, MAX_BYTES / yieldingBytes);
     this.placement = placement;
     this.target = target;
     this.stamp = FIRST_STAMP + run;
@@ -86,7 +90,8 @@ export class Mover<Of extends Pool = Pool> {
       for (const { pool } of sources) if (!(await this.dropDuplicate(name, pool, sizeBytes))) return false;
       return true;
     };
-    return (await this.memory.run(transfer, { weight: sizeBytes })) ? { kind: 'moved', sizeBytes } : null;
+    const weight = sizeBytes * (this.isYielding ? this.yieldingFactor : 1);
+    return (await this.memory.run(transfer, { weight })) ? { kind: 'moved', sizeBytes } : null;
   }
 
   private async copy(name: ObjectName, { pool, sizeBytes }: Copy<Of>, admit: Admit): Promise<boolean> {
@@ -136,9 +141,9 @@ export class Mover<Of extends Pool = Pool> {
 }
 
 /** Returns a mover for one run. The new revision makes the searches in flight continue; see `placement.ts`. */
-export async function beginRun<Of extends Pool>(placement: Placement<Of>, className: string, run: Generation) {
+export async function beginRun<Of extends Pool>(placement: Placement<Of>, className: string, run: Generation, yieldingBytes?: number) {
   await announceMove(placement);
-  return new Mover(placement, await placement.poolForNew(className), run);
+  return new Mover(placement, await placement.poolForNew(className), run, yieldingBytes);
 }
 
 /** Also ends a run: all processes then drop their hints. */

@@ -45,8 +45,8 @@ export abstract class PooledClasses<Of extends Pool> {
     return copy && { className: copy.pool.className, sizeBytes: copy.sizeBytes };
   }
 
-  beginMove(className: string, run: Generation): Promise<Mover<Of>> {
-    return beginRun(this.placement, className, run);
+  beginMove(className: string, run: Generation, yieldingBytes?: number): Promise<Mover<Of>> {
+    return beginRun(this.placement, className, run, yieldingBytes);
   }
 
   endMove(): Promise<void> {

@@ -32,6 +32,6 @@ export interface StoreClasses {
   /** The admission of records of the object index. With classes, it depends on no class. */
   readonly recordGate: UploadGate | undefined;
   /** `run` must be a generation that was allocated for this run of a move. */
-  beginMove(className: string, run: Generation): Promise<Pick<Mover, 'move'>>;
+  beginMove(className: string, run: Generation): Promise<Pick<Mover, 'move' | 'isYielding'>>;
   endMove(): Promise<void>;
 }

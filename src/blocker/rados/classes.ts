@@ -149,7 +149,7 @@ export class RadosClasses extends PooledClasses<ClassPool> implements StoreClass
     await this.placement.refresh();
     const target = await this.placement.poolOf(className);
     if (target !== this.defaultPool) await target.use(() => this.refuseShared(target));
-    return super.beginMove(className, run);
+    return super.beginMove(className, run, this.client.streamBytes);
   }
 
   async stop(): Promise<void> {

@@ -243,6 +243,11 @@ export class RadosClient {
     return window;
   }
 
+  /** The bytes of large operations that may be in flight beside small ones. */
+  get streamBytes(): number {
+    return streamLimits(this.osdCount).sharedBytes;
+  }
+
   /** Sizes the limits for writes and streams. Until then they are those for a large cluster. */
   setOsdCount(count: number): void {
     this.osdCount = count;

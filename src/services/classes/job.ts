@@ -1,15 +1,27 @@
 /** The job process of a move. It uses the store directly, away from client requests. */
 import { jobServer } from '../../daemon/job/serve.ts';
-import { MOVE_JOB } from './methods.ts';
+import type { MoveProgress } from '../../registry/index.ts';
+import { MOVE_JOB, NO_PROGRESS } from './methods.ts';
 import { Transfer } from './transfer.ts';
+
+const REPORT_MS = 250;
 
 export const serveMove = jobServer(MOVE_JOB, async ({ config, plan }, job) => {
   job.lowerCpuPriority();
   const { store } = await job.openNode(config);
+  const { clock } = job;
+  let [hasGuests, reportAtMs] = [true, 0];
+  const report = async (progress: MoveProgress) => {
+    if (clock.nowMs() < reportAtMs) return;
+    reportAtMs = clock.nowMs() + REPORT_MS;
+    hasGuests = await job.request('moved', progress);
+  };
+  await report(NO_PROGRESS);
   return new Transfer(plan, {
     store,
-    clock: job.clock,
+    clock,
     exists: (id) => job.request('exists', { id }),
-    report: (progress) => job.notifyProgress('moved', progress),
+    report: (progress) => void report(progress),
+    hasGuests: () => hasGuests,
   }).run();
 });

@@ -5,8 +5,11 @@ import { type JobKind, jobMethod } from '../../daemon/job/protocol.ts';
 import type { MoveProgress } from '../../registry/index.ts';
 import type { MovePlan, MoveResult } from './transfer.ts';
 
+export const NO_PROGRESS: MoveProgress = { doneBlocks: 0, totalBlocks: 0, movedBytes: 0, waiting: null };
+
 const MOVE_PARENT = {
-  moved: jobMethod<MoveProgress>(),
+  /** Returns true if any volume has a client. */
+  moved: jobMethod<MoveProgress, boolean>(),
   /** Returns false if the snapshot has been removed permanently. */
   exists: jobMethod<{ id: VolumeId }, boolean>(),
 };

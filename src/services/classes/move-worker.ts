@@ -1,4 +1,5 @@
 /** Runs the moves that the registry records. Only the Raft leader does this, and the next leader starts them again. */
+import { isDeepStrictEqual } from 'node:util';
 import { type Job, type JobControl, onAbort, startJob } from '../../api/jobs/job.ts';
 import { ArchipelagoError, abbreviate, type Generation, pause, Semaphore, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
@@ -15,7 +16,7 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { changeVolume } from '../volumes/changing.ts';
-import { MOVE_JOB } from './methods.ts';
+import { MOVE_JOB, NO_PROGRESS } from './methods.ts';
 import { viewOf } from './move-handlers.ts';
 import { countClones, planMove } from './move-plan.ts';
 
@@ -25,7 +26,6 @@ const FIRST_RETRY_MS = 250;
 const LAST_RETRY_MS = 30_000;
 const SWEEP_MS = 10_000;
 const MAX_MESSAGE_LENGTH = 300;
-const NO_PROGRESS: MoveProgress = { doneBlocks: 0, totalBlocks: 0, movedBytes: 0, waiting: null };
 
 export interface MoveWorkerOptions {
   readonly cluster: ClusterAccess;
@@ -159,13 +159,15 @@ export class MoveWorker implements LeaderWorker {
     if (record?.move?.run !== run) throw new ArchipelagoError('conflict', 'the move has started again');
     active.run = { id: run, ended: new AbortController() };
     let isRecording = false;
+    const recordLatest = async (progress: MoveProgress) => {
+      isRecording = true;
+      await Promise.all([this.record(active, job, progress), pause(clock, RECORD_MS)]);
+      isRecording = false;
+    };
     const handlers = {
-      moved: (progress: MoveProgress) => {
-        if (isRecording) return;
-        isRecording = true;
-        void Promise.all([this.record(active, job, progress), pause(clock, RECORD_MS)]).then(() => {
-          isRecording = false;
-        });
+      moved(progress: MoveProgress) {
+        if (!isRecording) void recordLatest(progress);
+        return registry.nodes().some(({ name }) => registry.volumesWithClientsAt(name).length > 0);
       },
       exists: (snapshot: { id: VolumeId }) => cluster.barrier().then(() => registry.recordById(snapshot.id) !== null),
     };
@@ -176,9 +178,11 @@ export class MoveWorker implements LeaderWorker {
   }
 
   /** Never rejects: the progress is only for display. */
-  private async record({ id, move }: ActiveMove, job: JobControl, progress: MoveProgress): Promise<void> {
+  private async record(active: ActiveMove, job: JobControl, progress: MoveProgress): Promise<void> {
     const { doneBlocks: done, totalBlocks: total, waiting } = progress;
     job.progress = { done, total, unit: 'blocks', ...(waiting !== null && { waiting }) };
+    if (isDeepStrictEqual(progress, this.moveOf(active)?.progress)) return;
+    const { id, move } = active;
     await Promise.allSettled([this.options.cluster.propose({ type: 'recordMove', id, move, progress })]);
   }
 

@@ -43,6 +43,8 @@ export interface TransferOptions {
   readonly clock: Clock;
   readonly exists: (snapshot: VolumeId) => Promise<boolean>;
   readonly report: (progress: MoveProgress) => void;
+  /** True while the cluster has guests, to which the move yields. */
+  readonly hasGuests?: () => boolean;
 }
 
 interface Named extends ObjectName {
@@ -81,6 +83,7 @@ export class Transfer {
     const admit = (bytes: number) => this.admit(classes, bytes);
     const visit = async (name: Named) => {
       const isSelected = name.generation >= firstGeneration && !this.damaged.has(name.generation, name.index);
+      mover.isYielding = this.options.hasGuests?.() === true;
       const outcome = isSelected ? await mover.move(name, admit) : null;
       await this.count(classes, name, outcome);
       this.progress.doneBlocks++;
