@@ -39,7 +39,8 @@ export async function* listBlocks(
   wanted: (generation: Generation) => boolean,
   cursor: ListingCursor = { position: 0 },
 ): AsyncGenerator<readonly ObjectName[]> {
-  if (placement.hasClasses) await placement.refresh();
+  // Nothing else makes the process of GC notice the first class.
+  await placement.refresh();
   const { pools, list } = placement;
   for (const [place, pool] of pools.entries()) {
     const first = (list.classes[place - 1]?.id ?? 0) * POSITIONS;
