@@ -310,6 +310,7 @@ class SiteRestorer {
         laterBackups: withRevokedAccess ? [] : this.later.backups,
         withRevokedAccess,
         isUnrecorded: lacksRevocationTimes(request, recordsRevocations),
+        class: request.class,
         dryRun,
         acceptLoss: request.acceptLoss,
         findMissing: (names, readsData) =>

@@ -7,7 +7,7 @@ import { sampleOf } from './reading.ts';
 
 const SAMPLED_CHUNKS = 64;
 
-/** The objects that were copied from one snapshot. */
+/** The objects that were copied from one snapshot, and have one storage class. */
 export interface DiskCopies {
   readonly disks: readonly DiskObject[];
   /** The item that has most of their blocks. */
@@ -22,7 +22,8 @@ export async function findRelatives(
   const usable = items.filter((item) => isPending(item) || item.localId !== null);
   const all: DiskCopies[] = [];
   const searches: { copies: DiskCopies; chunks: [number, string][]; score: number }[] = [];
-  for (const equal of Map.groupBy(disks, (disk) => `${disk.snapshotRoot} ${disk.size} ${disk.blockSize}`).values()) {
+  const keyOf = (disk: DiskObject) => `${disk.snapshotRoot} ${disk.size} ${disk.blockSize} ${disk.class ?? ''}`;
+  for (const equal of Map.groupBy(disks, keyOf).values()) {
     const disk = equal[0]!;
     const same = usable.find((item) => item.header.snapshotRoot === disk.snapshotRoot && mayLend(item, equal));
     const copies = { disks: equal, relative: same ?? null };
@@ -45,17 +46,18 @@ export async function findRelatives(
   return all;
 }
 
-/** The clones of an object are restored after it. */
+/** The clones of an object are restored after it. Its data must be in the class that it records. */
 const mayLend = ({ header, description, localId }: PlannedItem, disks: readonly DiskObject[]) =>
   header.blockSize === disks[0]!.blockSize &&
+  description.class === disks[0]!.class &&
   (localId !== null || disks.every(({ path }) => path !== description.image));
 
 export function restoreDiskCopies({ disks, relative }: DiskCopies, restorer: BranchRestorer): Promise<void> {
   const waiting = new Set(disks);
-  const { size, blockSize } = disks[0]!;
+  const { size, blockSize, class: className } = disks[0]!;
   return failingDisks(waiting, () =>
     restorer.withSeed(relative, (base) =>
-      restorer.stage({ size, blockSize, name: 'object' }, base, async (hidden) => {
+      restorer.stage({ size, blockSize, name: 'object', class: className }, base, async (hidden) => {
         for (const disk of disks) {
           const header = { size, chunkSize: disk.chunkSize };
           const { problem } = await hidden.fill({ header, table: await disk.readTable() }, true);

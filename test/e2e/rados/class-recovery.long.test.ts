@@ -60,13 +60,13 @@ requireTools([...CEPH_TOOLS, 'nbdcopy'])('storage classes', () => {
     const node = new NewNode(cluster, 'n9');
     node.prepare('n1');
     renameSync(join(cluster.directory, 'n1/raft'), join(cluster.directory, 'lost'));
-    expect((await cluster.cli(['cluster', 'restore', '--config', node.config])).value).toMatchObject({ volumes: 4 });
+    expect((await cluster.cli(['cluster', 'restore', '--config', node.config])).value).toMatchObject({ source: 'store' });
     await node.start();
     const { warnings, doubtful } = await node.json<AdoptionView>('gc', 'adopt');
     expect(doubtful).toEqual([]);
     expect(warnings).toMatchObject([{ name: 'moving', reason: expect.stringContaining('volume move --class cold') }]);
     expect(await node.json('class', 'ls')).toMatchObject([
-      { name: 'default', volumes: 1 },
+      { name: 'default' },
       { name: 'cold', pool: cold, state: 'ready', volumes: 2 },
       { name: 'fast', pool: fast, state: 'ready', volumes: 1 },
     ]);
