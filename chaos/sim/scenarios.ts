@@ -1,5 +1,6 @@
 /** All scenarios. */
 
+import { CLASSES } from './classes/scenario.ts';
 import { FILE, FILE_AGED } from './file/scenario.ts';
 import { FLEET } from './fleet/scenario.ts';
 import { MODEL_AGED } from './model/aged.ts';
@@ -57,6 +58,7 @@ export const SCENARIOS: readonly Scenario[] = [
   VOLUME_LOGGED,
   OWNERSHIP_LOGGED,
   MODEL_LOGGED,
+  CLASSES,
 ];
 
 export function scenarioOf(name: string): Scenario {
