@@ -110,7 +110,7 @@ export class Mover<Of extends Pool = Pool> {
   private async dropDuplicate(name: ObjectName, source: Of, sizeBytes: number): Promise<boolean> {
     const { placement, target, stamp } = this;
     const [comparison] = await Promise.all([this.compare(name, source, sizeBytes), placement.confirmOpen(target)]);
-    if (comparison === 'equal') await source.remove(name, stamp).catch((error) => this.retreat(name, error));
+    if (comparison === 'equal') await source.remove(name, stamp).catch((error) => this.retreat(name, source, error));
     if (comparison === 'different' && (await source.stamp(name, stamp))) {
       await placement.confirmOpen(source);
       await target.remove(name, stamp);
@@ -119,8 +119,10 @@ export class Mover<Of extends Pool = Pool> {
   }
 
   /** If the source's copy has a higher stamp, this run's is the duplicate. It stays if a later run has stamped it. */
-  private async retreat(name: ObjectName, error: unknown): Promise<never> {
-    if (isOvertaken(error)) await this.target.remove(name, this.stamp);
+  private async retreat(name: ObjectName, source: Of, error: unknown): Promise<never> {
+    if (!isOvertaken(error)) throw error;
+    await this.placement.confirmOpen(source);
+    await this.target.remove(name, this.stamp);
     throw error;
   }
 
