@@ -11,7 +11,7 @@
 import { ArchipelagoError, BufferPool, type Generation, Semaphore } from '../../base/index.ts';
 import { dataRanges } from '../ranges.ts';
 import type { ObjectName } from '../store.ts';
-import type { Copy, Placement } from './placement.ts';
+import { type Copy, type Placement, RECENT_RUNS } from './placement.ts';
 import type { Pool } from './pool.ts';
 
 const FIRST_STAMP = 2 ** 52;
@@ -40,13 +40,17 @@ export class Mover<Of extends Pool = Pool> {
   private readonly buffers = new BufferPool(2 * MAX_BYTES);
   private readonly memory = new Semaphore(Number.POSITIVE_INFINITY, MAX_BYTES);
   private readonly inFlight = new Map<string, Promise<MoveOutcome>>();
+  /** The revision that has last announced this run. */
+  private revision: number;
+  private announcing: Promise<void> | null = null;
 
   /** `run` must be a generation that was allocated for this run. */
-  constructor(placement: Placement<Of>, target: Of, run: Generation, yieldingBytes = MAX_BYTES) {
+  constructor(placement: Placement<Of>, target: Of, run: Generation, revision: number, yieldingBytes = MAX_BYTES) {
     this.yieldingFactor = Math.max(1, MAX_BYTES / yieldingBytes);
     this.placement = placement;
     this.target = target;
     this.stamp = FIRST_STAMP + run;
+    this.revision = revision;
   }
 
   /** No owner may ever change the object again. */
@@ -108,11 +112,11 @@ export class Mover<Of extends Pool = Pool> {
 
   /** Deletes the source's copy if it equals the target's. If they differ, it deletes the target's, and returns false. */
   private async dropDuplicate(name: ObjectName, source: Of, sizeBytes: number): Promise<boolean> {
-    const { placement, target, stamp } = this;
-    const [comparison] = await Promise.all([this.compare(name, source, sizeBytes), placement.confirmOpen(target)]);
+    const { target, stamp } = this;
+    const [comparison] = await Promise.all([this.compare(name, source, sizeBytes), this.confirmKept(target)]);
     if (comparison === 'equal') await source.remove(name, stamp).catch((error) => this.retreat(name, source, error));
     if (comparison === 'different' && (await source.stamp(name, stamp))) {
-      await placement.confirmOpen(source);
+      await this.confirmKept(source);
       await target.remove(name, stamp);
     }
     return comparison === 'equal';
@@ -121,9 +125,27 @@ export class Mover<Of extends Pool = Pool> {
   /** If the source's copy has a higher stamp, this run's is the duplicate. It stays if a later run has stamped it. */
   private async retreat(name: ObjectName, source: Of, error: unknown): Promise<never> {
     if (!isOvertaken(error)) throw error;
-    await this.placement.confirmOpen(source);
+    await this.confirmKept(source);
     await this.target.remove(name, this.stamp);
     throw error;
+  }
+
+  /**
+   * Must follow the stamp on the copy that stays, and precede the deletion of another. A run that is no longer recent
+   * announces itself again, because a search allows only for recent ones.
+   */
+  private async confirmKept(pool: Of): Promise<void> {
+    const { placement } = this;
+    for (;;) {
+      await (pool === placement.defaultPool ? placement.refresh() : placement.confirmOpen(pool));
+      if (placement.list.revision < this.revision + RECENT_RUNS) return;
+      this.announcing ??= this.announce().finally(() => (this.announcing = null));
+      await this.announcing;
+    }
+  }
+
+  private async announce(): Promise<void> {
+    this.revision = await announceMove(this.placement);
   }
 
   private async compare(name: ObjectName, source: Of, sizeBytes: number): Promise<'equal' | 'different' | 'changed'> {
@@ -143,13 +165,18 @@ export class Mover<Of extends Pool = Pool> {
 }
 
 /** Returns a mover for one run. The new revision makes the searches in flight continue; see `placement.ts`. */
-export async function beginRun<Of extends Pool>(placement: Placement<Of>, className: string, run: Generation, yieldingBytes?: number) {
-  await announceMove(placement);
-  return new Mover(placement, await placement.poolForNew(className), run, yieldingBytes);
+export async function beginRun<Of extends Pool>(
+  placement: Placement<Of>,
+  className: string,
+  run: Generation,
+  yieldingBytes?: number,
+) {
+  const revision = await announceMove(placement);
+  return new Mover(placement, await placement.poolForNew(className), run, revision, yieldingBytes);
 }
 
-/** Also ends a run: all processes then drop their hints. */
-export async function announceMove<Of extends Pool>(placement: Placement<Of>): Promise<void> {
+/** Resolves to the new revision. It also ends a run: all processes then drop their hints. */
+export async function announceMove<Of extends Pool>(placement: Placement<Of>): Promise<number> {
   await placement.refresh();
-  if (placement.hasClasses) await placement.change(({ classes }) => classes);
+  return (placement.hasClasses ? await placement.change(({ classes }) => classes) : placement.list).revision;
 }

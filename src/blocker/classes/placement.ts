@@ -5,8 +5,8 @@
  * last found.
  *
  * Invariant: a reachable object is complete in at least one pool, and a writable one is in exactly one. A move can pass
- * between two probes of a round, but each of its runs moves an object once, and changes the revision of the list first.
- * An object is therefore missing only after two rounds have missed it under one revision.
+ * between two probes of a round, but each of its runs moves an object once, and only `RECENT_RUNS` runs may do so under
+ * one revision of the list. An object is therefore missing once more rounds than that have missed it under one revision.
  */
 import {
   ArchipelagoError,
@@ -23,7 +23,8 @@ import { type ClassEntry, type ClassList, listDamaged, NO_CLASSES, unknownClass 
 import { type Pool, type PoolDriver, unlessLost } from './pool.ts';
 
 const MAX_HINTS = 65_536;
-const CONCLUSIVE_ROUNDS = 2;
+/** A run may delete copies for this many revisions, from its announcement on. It exceeds the moves that run at once. */
+export const RECENT_RUNS = 4;
 /** Further probes of a pool wait, and are dropped when another pool has the object. A stalled pool thus queues none. */
 const PROBES_PER_POOL = 256;
 
@@ -147,7 +148,7 @@ export class Placement<Of extends Pool> {
       }
       await this.refresh();
       misses = this.list.revision === revision ? misses + 1 : 0;
-      if (misses === CONCLUSIVE_ROUNDS || !this.hasClasses) throw found;
+      if (misses > RECENT_RUNS || !this.hasClasses) throw found;
     }
   }
 

@@ -49,8 +49,8 @@ export abstract class PooledClasses<Of extends Pool> {
     return beginRun(this.placement, className, run, yieldingBytes);
   }
 
-  endMove(): Promise<void> {
-    return announceMove(this.placement);
+  async endMove(): Promise<void> {
+    await announceMove(this.placement);
   }
 
   /** Calls `undo` and rejects if the class was closed before an upload's new object existed. */
