@@ -1,11 +1,16 @@
 /** Heals a block object that a move may be copying. */
+import { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectName } from '../store.ts';
-import type { Placement } from './placement.ts';
+import type { Copy, Placement } from './placement.ts';
 import type { Pool } from './pool.ts';
 
+/** A pass is repeated if a move has changed the copies meanwhile. */
+const MAX_PASSES = 16;
+
 /**
- * Restores every copy, and searches again until it finds no other. A move compares both copies after it has created the
- * second, so it either notices the healing, or its copy is found here. A new run can replace a copy that was healed.
+ * Restores every copy, and searches again until it reads only correct ones: a move can replace a healed copy with one
+ * of a damaged source. A move compares both copies after it has created the second, so it either notices the healing,
+ * or its copy is found here.
  */
 export async function restoreCopies<Of extends Pool>(placement: Placement<Of>, name: ObjectName, bytes: Uint8Array) {
   await placement.refresh();
@@ -21,17 +26,28 @@ export async function restoreCopies<Of extends Pool>(placement: Placement<Of>, n
 }
 
 async function restoreEach<Of extends Pool>(placement: Placement<Of>, name: ObjectName, bytes: Uint8Array) {
-  const healed = new Set<Of>();
-  for (;;) {
-    const pools = (await placement.findAll(name)).map(({ pool }) => pool);
-    if (pools.length === 0 && healed.size === 0) return recreate(placement, name, bytes);
-    const pending = pools.filter((pool) => !healed.has(pool));
-    if (pending.length === 0) return;
-    for (const pool of pending) {
-      await pool.restore(name, bytes);
-      healed.add(pool);
+  for (let pass = 0; pass < MAX_PASSES; pass++) {
+    const copies = await placement.findAll(name);
+    if (copies.length === 0 && pass === 0) return recreate(placement, name, bytes);
+    let isHealed = true;
+    for (const copy of copies) {
+      const state = pass === 0 ? 'damaged' : await inspect(copy, name, bytes);
+      if (state === 'damaged') await copy.pool.restore(name, bytes);
+      isHealed &&= state === 'correct';
     }
+    if (isHealed) return;
   }
+  throw new ArchipelagoError('io-error', `object ${name.generation}/${name.index} still differs after its healing`, {
+    hint: 'see `ceph health detail`',
+  });
+}
+
+async function inspect<Of extends Pool>({ pool, sizeBytes }: Copy<Of>, name: ObjectName, bytes: Uint8Array) {
+  const expected = new Uint8Array(Math.max(sizeBytes, bytes.byteLength));
+  const stored = new Uint8Array(expected.byteLength);
+  expected.set(bytes);
+  if (!(await pool.read(name, stored))) return 'missing';
+  return Buffer.compare(stored, expected) === 0 ? 'correct' : 'damaged';
 }
 
 /** A missing object returns to the class of its generation, if that is known and usable. */
