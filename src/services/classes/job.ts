@@ -21,7 +21,8 @@ export const serveMove = jobServer(MOVE_JOB, async ({ config, plan }, job) => {
     store,
     clock,
     exists: (id) => job.request('exists', { id }),
-    report: (progress) => void report(progress),
+    // The progress is only for display, and the parent ends this process.
+    report: (progress) => void report(progress).catch(() => undefined),
     hasGuests: () => hasGuests,
   }).run();
 });
