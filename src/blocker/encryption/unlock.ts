@@ -9,7 +9,15 @@
  * a slot of that key is durable.
  */
 import { ArchipelagoError } from '../../base/index.ts';
-import { addSlot, type KeySlot, openSlot, readSlots, removeSlot, type SlotFiles } from '../../crypto/key-slots.ts';
+import {
+  addSlot,
+  type KeySlot,
+  openSlot,
+  readSlots,
+  removeSlot,
+  SLOT_DIRECTORIES,
+  type SlotFiles,
+} from '../../crypto/key-slots.ts';
 import { MasterKey } from '../../crypto/master-key.ts';
 import type { Superblock } from '../superblock.ts';
 import { StoreKeys } from './store-keys.ts';
@@ -24,17 +32,32 @@ export interface UserKey {
 export async function unlockStore(
   files: SlotFiles,
   key: UserKey | undefined,
-  { keyId }: Superblock,
+  { keyId, class: className }: Superblock,
 ): Promise<StoreKeys | undefined> {
   if (keyId === undefined && key === undefined) return undefined;
   if (keyId === undefined) throw notEncrypted(files);
   if (key === undefined) throw lacksKey(files);
-  const slots = (await readSlots(files)).filter(({ masterId }) => masterId === keyId);
-  for (const slot of slots) {
-    const master = await openSlot(slot, key.bytes);
-    if (master !== null) return new StoreKeys(files, master, slot, key.bytes);
+  let slots: KeySlot[] = [];
+  // The spare copies are in the pool of the default class, whose outage must not stop the others.
+  for (const source of className === undefined ? [files] : [withoutSpares(files), files]) {
+    slots = (await readSlots(source)).filter(({ masterId }) => masterId === keyId);
+    for (const slot of slots) {
+      const master = await openSlot(slot, key.bytes);
+      if (master !== null) return new StoreKeys(files, master, slot, key.bytes);
+    }
   }
   throw opensNoSlot(files, key, keyId, slots);
+}
+
+function withoutSpares(files: SlotFiles): SlotFiles {
+  const isSpare = (key: string) => key.split('/')[0] === SLOT_DIRECTORIES[1];
+  return {
+    ...files,
+    async *list(directory) {
+      if (!isSpare(directory)) yield* files.list(directory);
+    },
+    read: async (key, maxBytes) => (isSpare(key) ? null : files.read(key, maxBytes)),
+  };
 }
 
 /**

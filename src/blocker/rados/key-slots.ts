@@ -3,16 +3,25 @@
  * The spare copies are in the blocks pool, and everything else is in the maps pool.
  */
 import { SLOT_DIRECTORIES, type SlotFiles } from '../../crypto/key-slots.ts';
-import { BLOCKS_POOL, MAPS_POOL } from './binding.ts';
+import { unlessLost } from '../classes/pool.ts';
+import { BLOCKS_POOL, MAPS_POOL, SUPERBLOCK } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { MISSING, NO_DATA, radosError } from './errors.ts';
 
 const poolOf = (key: string) => (key.split('/')[0] === SLOT_DIRECTORIES[1] ? BLOCKS_POOL : MAPS_POOL);
 
-export function slotFilesIn(client: RadosClient, location: string): SlotFiles {
+export function slotFilesIn(client: RadosClient, location: string, hasClasses: () => boolean): SlotFiles {
   const name = `the store in ${location}`;
 
+  /** With classes, the store outlives its blocks pool. The spare copies then count as lost. */
   async function readAttributes(pool: number): Promise<Map<string, Buffer>> {
+    if (pool === MAPS_POOL || !hasClasses()) return readObject(pool);
+    // A stalled pool must hold up this call, and not the thread that all listings share.
+    await client.callIn(pool, (cluster, slot, binding) => binding.stat(cluster, slot, SUPERBLOCK, pool, 0));
+    return (await unlessLost(readObject(pool))) ?? new Map();
+  }
+
+  async function readObject(pool: number): Promise<Map<string, Buffer>> {
     const { result, text } = await client.call('listing', (cluster, slot, binding) =>
       binding.readKeys(cluster, slot, pool),
     );

@@ -76,7 +76,7 @@ export class Superblocks {
     });
   }
 
-  private async readMaps(): Promise<Superblock> {
+  async readMaps(): Promise<Superblock> {
     const maps = await this.read(MAPS_POOL);
     this.hasClasses = maps.class !== undefined;
     return maps;
@@ -96,7 +96,8 @@ export class Superblocks {
    */
   async open(mustExist: boolean, key: UserKey | undefined): Promise<StoreKeys | undefined> {
     const { clusterId, mapsPool, blocksPool, namespace } = this.place;
-    const slots = slotFilesIn(this.client, `pools '${mapsPool}' and '${blocksPool}', namespace '${namespace}'`);
+    const location = `pools '${mapsPool}' and '${blocksPool}', namespace '${namespace}'`;
+    const slots = slotFilesIn(this.client, location, () => this.hasClasses);
     if (mustExist) return unlockStore(slots, key, await this.check());
     const found = await this.findEither(clusterId);
     const keys = await (found === null
