@@ -1,13 +1,16 @@
 /** Read-only inspection of a store's pools, for checks of a node's setup. */
-import { ArchipelagoError, type Clock, silentLog } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, DEFAULT_CLASS, silentLog } from '../../base/index.ts';
+import { decodeClassList, listDamaged } from '../classes/class-list.ts';
 import type { StoreKeys } from '../encryption/store-keys.ts';
 import type { UserKey } from '../encryption/unlock.ts';
-import { requireAccess } from './access.ts';
-import { loadBinding } from './binding.ts';
+import { requireAccess, requireClassAccess } from './access.ts';
+import { CLASSES, loadBinding } from './binding.ts';
+import { ClassPool } from './class-pool.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { countOsds, monitorCommand } from './monitors.ts';
 import { hasFlag, isErasureCoded, lacksOverwrites, poolDetails } from './pools.ts';
 import { type RadosPlace, Superblocks } from './superblock.ts';
+import { readObject } from './volume-log.ts';
 
 export interface PoolReport {
   readonly name: string;
@@ -32,11 +35,13 @@ export interface CephVersions {
 
 export class RadosInspector {
   private readonly client: RadosClient;
-  private readonly place: RadosPlace;
+  private readonly place: RadosConnection & RadosPlace;
+  private readonly superblocks: Superblocks;
 
-  private constructor(client: RadosClient, place: RadosPlace) {
+  private constructor(client: RadosClient, place: RadosConnection & RadosPlace) {
     this.client = client;
     this.place = place;
+    this.superblocks = new Superblocks(client, place);
   }
 
   /** Rejects with the same errors as opening the store. */
@@ -66,8 +71,7 @@ export class RadosInspector {
     }
   }
 
-  async pools(): Promise<PoolReport[]> {
-    const names = [this.place.mapsPool, this.place.blocksPool];
+  async pools(names = [this.place.mapsPool, this.place.blocksPool]): Promise<PoolReport[]> {
     const details = (await poolDetails(this.client)).filter(({ pool_name }) => names.includes(pool_name));
     return Promise.all(
       details.map(async (pool) => {
@@ -98,18 +102,36 @@ export class RadosInspector {
     }
   }
 
-  checkAccess(): Promise<void> {
-    return requireAccess(this.client, this.place, new Superblocks(this.client, this.place));
+  /** With classes, it checks only the maps pool. */
+  async checkAccess(): Promise<void> {
+    // The check reports each error of this read.
+    await this.superblocks.readMaps().catch(() => undefined);
+    await requireAccess(this.client, this.place, this.superblocks);
+  }
+
+  /** Must follow `checkAccess`. The result is empty without classes, and otherwise starts with the default one. */
+  async classes(): Promise<{ name: string; pool: string }[]> {
+    if (!this.superblocks.hasClasses) return [];
+    const bytes = await readObject(this.client, CLASSES, 0, 0);
+    if (bytes === null) throw listDamaged('is missing');
+    return [{ name: DEFAULT_CLASS, pool: this.place.blocksPool }, ...decodeClassList(bytes).classes];
+  }
+
+  /** Rejects unless the pool is that of the class, and the user can write to it. It waits while the pool stalls. */
+  checkClass(className: string, name: string): Promise<void> {
+    const { client } = this;
+    const pool = new ClassPool(client, this.superblocks, { className, name, number: client.addPool() });
+    return pool.use(() => requireClassAccess(client, pool, this.place));
   }
 
   /** Checks the key, or that the store needs none. */
   unlock(key: UserKey | undefined): Promise<StoreKeys | undefined> {
-    return new Superblocks(this.client, this.place).open(true, key);
+    return this.superblocks.open(true, key);
   }
 
   /** Returns the id of the cluster whose store is in the namespace, or null. */
   findCluster(): Promise<string | null> {
-    return new Superblocks(this.client, this.place).findCluster();
+    return this.superblocks.findCluster();
   }
 
   close(): Promise<void> {

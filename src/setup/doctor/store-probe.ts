@@ -24,6 +24,7 @@ import {
   shareWith,
 } from './ceph-checks.ts';
 import { checkChecksums } from './checksum-check.ts';
+import { checkClasses } from './class-checks.ts';
 import { AS_NODE_USER, error, note, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkDelegations, checkNfsNeighbors, checkNfsOptions } from './nfs-checks.ts';
 import { type ProbeRequest, STORE_PROBE_JOB } from './store-checks.ts';
@@ -142,6 +143,7 @@ async function probeCeph(location: RadosLocation, probe: Probe): Promise<void> {
     if (osds > 1) report(...checkMessageCap(await ceph.clientMessageCap()));
     waitingFor("Ceph's OSDs");
     await ceph.checkAccess();
+    report(...(await checkClasses(ceph, osds, systemClock)));
     await probeKey(probe);
   } catch (cause) {
     report(...cephFailure(ArchipelagoError.from(cause, 'checking Ceph'), location, config.file));
