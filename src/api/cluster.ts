@@ -160,6 +160,7 @@ export const clusterOperations = {
       z.object({
         name: z.string(),
         clusterId: z.string(),
+        level: z.int().exactOptional().describe("the cluster's feature level; since 0.8.0"),
         storeEncrypted: z.literal(true).exactOptional().describe('absent for a plain store'),
         firstUnconfirmedId: z.int().optional().describe('from a recovery until `backup confirm`: its first volume id'),
       }),

@@ -35,6 +35,7 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
     identity: async () => ({
       name: cluster.node,
       clusterId: config.clusterId,
+      level: registry.level,
       ...(isEncrypted() && { storeEncrypted: true }),
       firstUnconfirmedId: firstUnconfirmedId(registry),
     }),
