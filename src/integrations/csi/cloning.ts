@@ -11,12 +11,15 @@ import { findVolume } from '../host-device/temporary-volumes.ts';
 import { StatusError } from './errors.ts';
 import type { CapacityRange } from './messages.ts';
 import { isInRange } from './sizes.ts';
+import { classOfView } from './storage-classes.ts';
 
 export interface NewClone {
   readonly name: string;
   readonly size: number;
   /** If undefined, the clone of a snapshot or volume inherits its account, and that of an object has none. */
   readonly account: string | undefined;
+  /** Absent only while the cluster's feature level has no classes. */
+  readonly class?: string;
 }
 
 export async function cloneVolume(
@@ -35,6 +38,7 @@ export async function cloneVolume(
         status.ALREADY_EXISTS,
         `volume '${name}' already exists, and does not belong to account '${account}'`,
       );
+    refuseOtherClass(before, wanted);
     if (before.size === size) return before;
     throw new StatusError(status.ALREADY_EXISTS, `volume '${name}' already exists with ${before.size} bytes`);
   }
@@ -64,14 +68,22 @@ export function cloneSnapshot(
 /** Returns the clone of an earlier call if it satisfies this one. */
 export function checkEarlierClone(
   clone: VolumeView,
-  { account }: Pick<NewClone, 'account'>,
+  wanted: Pick<NewClone, 'account' | 'class'>,
   range: CapacityRange | null,
 ): VolumeView {
+  const { account } = wanted;
+  refuseOtherClass(clone, wanted);
   if (isInRange(range, clone.size) && (account === undefined || account === clone.labels[ACCOUNT_LABEL])) return clone;
   throw new StatusError(
     status.ALREADY_EXISTS,
     `volume '${clone.name}' already exists with a different size or account`,
   );
+}
+
+function refuseOtherClass(clone: VolumeView, wanted: Pick<NewClone, 'class'>): void {
+  const present = classOfView(clone);
+  if (wanted.class === undefined || wanted.class === present) return;
+  throw new StatusError(status.ALREADY_EXISTS, `volume '${clone.name}' already exists with the class '${present}'`);
 }
 
 /** Returns the clone that an earlier call created from a source that has since been deleted, or null. */

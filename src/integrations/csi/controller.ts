@@ -36,6 +36,7 @@ import type { NodeIds } from './node-ids.ts';
 import { parseParameters } from './parameters.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
+import { availableBytesOf, classField, classOfView, parseClass } from './storage-classes.ts';
 import { snapshotsOf, volumesOf } from './views.ts';
 import { clusterIn, find, get, numberOf, refuseOutdated } from './volume-ids.ts';
 
@@ -66,14 +67,15 @@ function volumeMethods(
       requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
       checkAccessModes(volumeCapabilities);
-      const { account, limits, labels, origin } = parseParameters(parameters, request.mutableParameters);
+      const { account, className, limits, labels, origin } = parseParameters(parameters, request.mutableParameters);
+      const wanted = { name, account, ...(await classField(api, className)) };
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
       const minBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
       // The content source takes precedence, so that a class with an origin can restore its volumes' snapshots.
       const created =
         origin === null || contentSource?.snapshot || contentSource?.volume
-          ? await provision(api, { name, account }, capacityRange, contentSource, minBytes)
-          : await cloneClassOrigin(api, origin, { name, account }, capacityRange);
+          ? await provision(api, wanted, capacityRange, contentSource, minBytes)
+          : await cloneClassOrigin(api, origin, wanted, capacityRange);
       const volume = { ...(await volumesOf(api))(created), contentSource };
       Object.assign(labels, claimLabels(parameters, volumeCapabilities));
       if (Object.keys(labels).length > 0) await api('labelVolume', { name: `id:${created.id}`, body: labels });
@@ -112,8 +114,9 @@ function volumeMethods(
 
     async ValidateVolumeCapabilities({ volumeId, volumeCapabilities, volumeContext, parameters, mutableParameters }) {
       requireFields({ volumeId, 'a volume capability': volumeCapabilities.length > 0 });
-      await get(api, volumeId, 'volume');
+      const present = classOfView(await get(api, volumeId, 'volume'));
       parseMutableParameters(mutableParameters);
+      if ((parameters.class ?? present) !== present) return { message: `the volume has the class '${present}'` };
       const problem = volumeCapabilities.map(capabilityProblem).find((each) => each !== null);
       return problem === undefined
         ? { confirmed: { volumeContext, volumeCapabilities, parameters, mutableParameters } }
@@ -279,9 +282,8 @@ function listMethods(
       };
     },
 
-    async GetCapacity() {
-      const { store } = await api('clusterStatus');
-      return { availableCapacity: store.availableBytes ?? Number.MAX_SAFE_INTEGER };
+    async GetCapacity({ parameters }) {
+      return { availableCapacity: (await availableBytesOf(api, parseClass(parameters))) ?? Number.MAX_SAFE_INTEGER };
     },
 
     ControllerGetCapabilities: async () => ({

@@ -185,7 +185,7 @@ export const SERVICES = {
       }),
     ),
     GetCapacity: call(
-      message('GetCapacityRequest', { volumeCapabilities: [1, list(volumeCapability)] }),
+      message('GetCapacityRequest', { volumeCapabilities: [1, list(volumeCapability)], parameters: [2, TEXTS] }),
       message('GetCapacityResponse', { availableCapacity: [1, INT64] }),
     ),
     ControllerGetCapabilities: call(

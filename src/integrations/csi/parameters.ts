@@ -5,8 +5,9 @@ import { LIMIT_OPTIONS } from '../../api/text/io-limits.ts';
 import { labelKeyProblem, labelValueProblem, refuseProblem, reservedPrefixOf } from '../../base/index.ts';
 import { StatusError } from './errors.ts';
 import { parseInitialLimits } from './io-limits.ts';
+import { parseClass } from './storage-classes.ts';
 
-const PARAMETERS = ['account', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS];
+const PARAMETERS = ['account', 'class', 'labels', 'origin', 'originFormat', ...LIMIT_OPTIONS];
 const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
 /** A volume has at most 64 labels, including those of the driver. */
 const MAX_LABELS = 56;
@@ -17,6 +18,7 @@ export function parseParameters(parameters: Record<string, string>, mutableParam
   refuseUnknown(parameters, PARAMETERS);
   return {
     account: parameters.account,
+    className: parseClass(parameters),
     limits: parseInitialLimits(parameters, mutableParameters),
     labels: parseLabels(parameters.labels ?? ''),
     origin: parseOrigin(parameters.origin, parameters.originFormat),

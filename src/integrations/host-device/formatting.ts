@@ -29,7 +29,7 @@ const READ_BYTES = 1024 * 1024;
 const ZEROS = Buffer.alloc(PAGE_BYTES);
 
 export interface FormatTarget {
-  readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels'>;
+  readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'class'>;
   /** The volume's block device, which the caller has pinned with `HostDevices.use`. */
   readonly device: string;
 }
@@ -61,7 +61,8 @@ export async function format(
       await cleanUpFormatting(api, devices, volume);
       const size = client.sizeBytes;
       const body = { name: formatTemplateName(volume.id), size, blockSize: templateBlockBytes(size) };
-      const template = await api('createVolume', { body });
+      // The default class may be full or stalled.
+      const template = await api('createVolume', { body: { ...body, class: volume.class } });
       try {
         await makeFileSystem(devices, template, fileSystem);
         // An NBD client may have written while mkfs ran.
