@@ -13,12 +13,12 @@ from cinder.volume import configuration, driver, volume_utils
 from oslo_config import cfg
 
 from archipelago_openstack import PROTOCOL
-from archipelago_openstack.cinder import existing, groups
+from archipelago_openstack.cinder import classes, existing, groups
 from archipelago_openstack.cinder.connections import Connections
 from archipelago_openstack.cinder.images import Images
 from archipelago_openstack.cinder.interfaces import check_interfaces
 from archipelago_openstack.cinder.options import OPTIONS, create_api
-from archipelago_openstack.cinder.volume_types import check_type
+from archipelago_openstack.cinder.volume_types import check_type, class_of_type
 from archipelago_openstack.cinder.volumes import GIB, PROJECT_LABEL, Volumes, name_of
 from archipelago_openstack.connector import register_connector
 from archipelago_openstack.errors import ArchipelagoError
@@ -95,7 +95,7 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
             "sparse_copy_volume": True,
         }
         try:
-            stats.update(_capacity_of(self._api.get("cluster")["store"]), location_info=self._read_location())
+            stats.update(_capacity_of(self._read_space()), location_info=self._read_location())
         except ArchipelagoError as error:
             LOG.error("Cannot read the capacity of Archipelago: %s", error)
             stats.update(backend_state="down", total_capacity_gb=0, free_capacity_gb=0)
@@ -103,6 +103,18 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
             stats.update(backend_state="up")
             self._connections.clean_up(self.cluster_name or self.host)
         self._stats = stats
+
+    def _read_space(self) -> Any:
+        """Classes may share disks, so their free space has no sum. A full one must not stop the scheduler."""
+        store = self._api.get("cluster")["store"]
+        listed = classes.list_classes(self._api) if store["kind"] == "rados" else []
+        known = [each for each in listed if each["availableBytes"] is not None]
+        if len(listed) < 2 or not known:
+            return store
+        return {
+            "usedBytes": sum(each["usedBytes"] for each in known),
+            "availableBytes": max(each["availableBytes"] for each in known),
+        }
 
     def _read_location(self) -> str:
         return f"{PROTOCOL}:{self._api.get('node')['clusterId']}"
@@ -136,13 +148,22 @@ class ArchipelagoDriver(driver.VolumeDriver):  # type: ignore[misc]
     @cinder_errors()
     def retype(self, context: Any, volume: Any, new_type: Any, diff: Any, host: Any) -> bool:
         limits = check_type(new_type["id"], volume.size)
-        self._api.post("volumes", self._volumes.get(volume).ref, "limits", body=limits)
+        entry = self._volumes.get(volume)
+        # After a failure the volume keeps its type, so the limits change last.
+        classes.move(self._api, entry.ref, class_of_type(new_type["id"]))
+        self._api.post("volumes", entry.ref, "limits", body=limits)
         return True
 
     @cinder_errors()
     def migrate_volume(self, context: Any, volume: Any, host: Any) -> tuple[bool, None]:
-        """Two backends on one cluster have the same volumes, so a move between them copies nothing."""
-        return host["capabilities"].get("location_info") == self._read_location(), None
+        """Two backends on one cluster have the same volumes, so only a volume in another class than its type's moves.
+
+        In a retype, the volume still has its old type. Cinder calls this only if the extra specs do not differ then.
+        """
+        if host["capabilities"].get("location_info") != self._read_location():
+            return False, None
+        classes.move(self._api, self._volumes.get(volume).ref, class_of_type(volume.volume_type_id))
+        return True, None
 
     @cinder_errors()
     def update_migrated_volume(

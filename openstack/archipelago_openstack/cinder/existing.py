@@ -7,7 +7,8 @@ from typing import Any
 
 from cinder import context, exception, objects
 
-from archipelago_openstack.cinder.volume_types import check_type
+from archipelago_openstack.cinder.classes import class_of
+from archipelago_openstack.cinder.volume_types import check_type, class_of_type
 from archipelago_openstack.cinder.volumes import GIB, PROJECT_LABEL, SNAPSHOT_LABEL, VOLUME_LABEL, Volumes, name_of
 from archipelago_openstack.errors import ArchipelagoError
 
@@ -59,6 +60,9 @@ def manage(volumes: Volumes, record: Any, reference: Mapping[str, str]) -> dict[
     entry = volumes.entry_of(view)
     if view["kind"] == "volume":
         limits = check_type(record.volume_type_id, size_in_gib(view))
+        if class_of(view) != (wanted := class_of_type(record.volume_type_id)):
+            reason = f"the volume has the class '{class_of(view)}', and the type has '{wanted}'"
+            raise exception.ManageExistingVolumeTypeMismatch(reason=reason)
         volumes.api.post("volumes", entry.ref, "resize", body={"size": size_in_gib(view) * GIB})
         volumes.api.post("volumes", entry.ref, "limits", body=limits)
     update = volumes.label(record, entry)

@@ -16,6 +16,8 @@ FRONT_END_KEY = re.compile(r"(read|write|total)_(iops|bytes)_sec(_max|_per_gb|_p
 # The API has the same ranges. This check comes before the volume is created or grown.
 RANGES = {"iops": (1, 10_000_000), "bandwidth": (4096, 1 << 40), "burstSeconds": (1, 3600)}
 UNSUPPORTED_SPECS = {"provisioning:type": "thick", "replication_enabled": "<is> true"}
+CLASS_SPEC = "archipelago:class"
+DEFAULT_CLASS = "default"
 
 
 def check_type(type_id: str | None, size_gib: int) -> dict[str, int]:
@@ -29,6 +31,11 @@ def check_type(type_id: str | None, size_gib: int) -> dict[str, int]:
         if extra_specs.get(key, "").lower() == value:
             raise exception.InvalidVolumeType(reason=f"Archipelago does not support {key}={extra_specs[key]}")
     return _compute_limits(_read_back_end_specs(type_id), size_gib)
+
+
+def class_of_type(type_id: str | None) -> str:
+    extra_specs = {} if type_id is None else volume_types.get_volume_type_extra_specs(type_id)
+    return str(extra_specs.get(CLASS_SPEC, DEFAULT_CLASS))
 
 
 def _read_back_end_specs(type_id: str) -> dict[str, int]:

@@ -15,7 +15,8 @@ from typing import Any
 from cinder import objects
 
 from archipelago_openstack.api import AdminApi
-from archipelago_openstack.cinder.volume_types import check_type
+from archipelago_openstack.cinder.classes import class_field
+from archipelago_openstack.cinder.volume_types import check_type, class_of_type
 from archipelago_openstack.errors import ArchipelagoError
 
 GIB = 1 << 30
@@ -101,6 +102,7 @@ class Volumes:
         """Creates a volume through one of the routes that create or clone. Returns the update of its record."""
         limits = check_type(volume.volume_type_id, volume.size)
         body = {"name": volume.name, "size": volume.size * GIB, "labels": labels_of(volume), **source}
+        body.update(class_field(self.api, class_of_type(volume.volume_type_id)))
         timeout_seconds = CREATE_FROM_IMAGE_SECONDS if "file" in source else None
         entry = self.entry_of(self.api.request("POST", route, {"ifMissing": "true"}, body, timeout_seconds))
         if any(limits.values()):
