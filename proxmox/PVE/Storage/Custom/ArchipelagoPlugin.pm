@@ -8,6 +8,7 @@ use v5.36;
 use parent 'PVE::Storage::Plugin';
 
 use List::Util qw(min);
+use PVE::Storage::Custom::Archipelago::Classes qw(class_options get_class is_default_class);
 use PVE::Storage::Custom::Archipelago::Devices qw(map_device mapped_snapshots unmap_abandoned unmap_device);
 use PVE::Storage::Custom::Archipelago::Disks qw(
     clone_disk create_disk free_names move_disk remove_disk unmap_disk update_labels
@@ -72,6 +73,13 @@ sub properties {
             description => 'The start of the names of the volumes. Default: the storage id.',
             type => 'string',
         },
+        'archipelago-class' => {
+            title => 'Storage Class',
+            description => 'The storage class of new disks, from `archipelago class ls`.',
+            type => 'string',
+            pattern => $PVE::Storage::Custom::Archipelago::Classes::NAME_PATTERN,
+            default => $PVE::Storage::Custom::Archipelago::Classes::DEFAULT_CLASS,
+        },
         'archipelago-devices' => {
             title => 'Host Devices',
             description => 'Attach the disks of VMs as host devices. Without them, a VM with a machine version below'
@@ -96,22 +104,29 @@ sub properties {
 }
 
 sub options {
-    my @optional = qw(archipelago-devices archipelago-socket archipelago-adopt nodes disable content bwlimit);
+    my @optional = qw(
+        archipelago-class archipelago-devices archipelago-socket archipelago-adopt nodes disable content bwlimit
+    );
     return { 'archipelago-prefix' => { optional => 1, fixed => 1 }, map { $_ => { optional => 1 } } @optional };
 }
 
 # Proxmox stores these hashes after the hook. An adoption must not stay there, or a copy of the file would repeat it.
 sub on_add_hook {
     my ($class, $storeid, $scfg) = @_;
-    claim_prefix(unverified_storage($storeid, $scfg, 'locked'), delete $scfg->{'archipelago-adopt'});
+    my $storage = unverified_storage($storeid, $scfg, 'locked');
+    get_class($storage) if !is_default_class($storage);
+    claim_prefix($storage, delete $scfg->{'archipelago-adopt'});
     return;
 }
 
 sub on_update_hook {
     my ($class, $storeid, $update) = @_;
-    my $adoption = delete $update->{'archipelago-adopt'} // return;
+    my $adoption = delete $update->{'archipelago-adopt'};
+    return if !defined $adoption && !defined $update->{'archipelago-class'};
     my $scfg = { PVE::Storage::config()->{ids}{$storeid}->%*, %$update };
-    claim_prefix(unverified_storage($storeid, $scfg, 'locked'), $adoption);
+    my $storage = unverified_storage($storeid, $scfg, 'locked');
+    get_class($storage) if defined $update->{'archipelago-class'} && !is_default_class($storage);
+    claim_prefix($storage, $adoption) if defined $adoption;
     return;
 }
 
@@ -134,13 +149,14 @@ sub activate_storage {
 sub status {
     my ($class, $storeid, $scfg) = @_;
     my $store = eval {
-        my $node = storage($storeid, $scfg, 'status')->node;
+        my $storage = storage($storeid, $scfg, 'status');
+        my $node = $storage->node;
         my $cluster = $node->request('GET /v1/cluster');
         $node->fail('its cluster has no quorum') if !$cluster->{quorum};
         $node->fail('its store is unresponsive') if $cluster->{store}{silent};
-        $node->fail('the capacity of its store is unknown')
-            if $cluster->{store}{unknown} || !defined $cluster->{store}{availableBytes};
-        $cluster->{store};
+        my $space = is_default_class($storage) ? $cluster->{store} : get_class($storage);
+        $node->fail('the capacity of its store is unknown') if $space->{unknown} || !defined $space->{availableBytes};
+        $space;
     };
     if (!$store) {
         warn $@;
@@ -399,7 +415,7 @@ sub volume_import {
     my ($size) = PVE::Storage::Plugin::read_common_header($stream) =~ /\A([0-9]+)\z/;
     my $labels = $storage->labels_of($name);
     my @import = ('volume', 'import', '-', $storage->volume_name($name), '--format', 'raw', '--source-size', $size);
-    push @import, map { ('--label', "$_=$labels->{$_}") } sort keys %$labels;
+    push @import, class_options($storage), map { ('--label', "$_=$labels->{$_}") } sort keys %$labels;
     $storage->node->run(\@import, input => '<&' . fileno($stream), timeout => undef);
     return "$storeid:$name";
 }

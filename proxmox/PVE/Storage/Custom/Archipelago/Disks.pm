@@ -9,6 +9,7 @@ use v5.36;
 use Exporter qw(import);
 use List::Util qw(any first);
 use POSIX qw(ceil);
+use PVE::Storage::Custom::Archipelago::Classes qw(class_field has_storage_class);
 use PVE::Storage::Custom::Archipelago::Devices qw(mapped_snapshots release_path unmap_device);
 use PVE::Storage::Custom::Archipelago::Guests qw(may_serve_guest);
 use PVE::Storage::Custom::Archipelago::Removals qw(defer_removal removal_labels);
@@ -127,14 +128,16 @@ sub create_numbered {
 
 sub new_volume {
     my ($storage, $name, $body) = @_;
-    return { %$body, name => $storage->volume_name($name), labels => $storage->labels_of($name) };
+    my %fields = (name => $storage->volume_name($name), labels => $storage->labels_of($name));
+    return { %$body, %fields, class_field($storage) };
 }
 
-# Returns true if a disk has this size and was never used, as after a creation whose response was lost.
+# Returns true if a disk has this size and class, and was never used, as after a creation whose response was lost.
 sub is_blank {
     my ($storage, $volume, $size) = @_;
     my @signs_of_use = qw(originId clients children allocatedBytes allocatedBytesOutdated unresponsiveNodes);
     my $fields = $storage->fields_of($volume, 'size', @signs_of_use);
+    return 0 if !has_storage_class($storage, $volume);
     return $fields->{size} == $size && defined $fields->{allocatedBytes} && !any { $fields->{$_} } @signs_of_use;
 }
 

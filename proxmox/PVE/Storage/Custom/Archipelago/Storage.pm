@@ -24,7 +24,7 @@ sub new {
     my $prefix = prefix_of($storeid, $scfg);
     my ($subject, $sockets) = ("storage '$storeid'", $scfg->{'archipelago-socket'});
     my $node = PVE::Storage::Custom::Archipelago::Node->new($subject, $sockets, $timeout_seconds);
-    return bless { id => $storeid, prefix => $prefix, node => $node }, $class;
+    return bless { id => $storeid, prefix => $prefix, class => $scfg->{'archipelago-class'}, node => $node }, $class;
 }
 
 # Returns this storage with a deadline that is at most this far away.
