@@ -39,6 +39,7 @@ export const GANETI_PATHS = {
 const PARAMETERS = `account The account that may download the disk's snapshots; a snapshot's clone inherits it
 bandwidth The limit on bytes read and written per second, such as 100M; 0 removes it
 burst How much unused allowance of its limits the disk may save, such as 30s
+class The storage class, which a clone does not inherit; after a change, the next start moves the disk
 iops The limit on requests per second; 0 removes it
 labels The volume's labels, as KEY=VALUE, separated by semicolons or commas
 origin The snapshot or object:/ACCOUNT/BUCKET/NAME to clone a new disk from; no data is copied

@@ -30,6 +30,8 @@ MAX_ANSWER = 16 << 20
 LEAVING = 5
 # For how many seconds `grow` waits for the device.
 GROWING = 15
+DEFAULT_CLASS = "default"
+CLASSES_LEVEL = 8
 
 given = os.environ
 
@@ -450,6 +452,7 @@ def create():
     size = int(variable("VOL_SIZE")) * MIB
     labels = {**wanted_labels(), LABEL: own}
     refuse_unusable_access()
+    refuse_unknown_class()
     if wants_old_data() or given.get("EXTP_ORIGIN"):
         refuse_wiping()
     if wants_old_data():
@@ -460,6 +463,8 @@ def create():
     path = volume("id:" + made["id"])
     if made["size"] != size:
         raise Failure("exists", "the volume of disk %s has %d MiB, not %d" % (disk(), made["size"] // MIB, size // MIB), "remove the disk first")
+    if class_of(made) != wanted_class():
+        raise Failure("exists", "the volume of disk %s has the class '%s', not '%s'" % (disk(), class_of(made), wanted_class()), "remove the disk first")
     try:
         set_labels(path, made["labels"], labels)
         set_limits(made["id"])
@@ -524,6 +529,40 @@ def set_limits(volume_id):
     options = ["--%s=%s" % (name, value) for name, value in values.items() if value]
     if options:
         run("volume", "limit", "id:" + volume_id, *options)
+
+
+def wanted_class():
+    return given.get("EXTP_CLASS") or DEFAULT_CLASS
+
+
+def class_of(view):
+    return view.get("class", DEFAULT_CLASS)
+
+
+def has_classes():
+    """A node of version 0.7.0 reports no level here, and refuses a request with a class."""
+    return ask_value("GET", "/v1/node").get("level", 0) >= CLASSES_LEVEL
+
+
+def refuse_unknown_class():
+    name = wanted_class()
+    if name == DEFAULT_CLASS:
+        return
+    if not has_classes():
+        raise Failure("conflict", "the class of disk %s needs feature level %d" % (disk(), CLASSES_LEVEL), "see `archipelago cluster upgrade`")
+    if not any(each["name"] == name and each["state"] == "ready" for each in ask_value("GET", "/v1/classes")):
+        raise Failure("not-found", "there is no class %r for disk %s" % (name, disk()), "list them with `archipelago class ls`")
+
+
+def update_class(path):
+    """Starts a move, and does not wait for it. Without the parameter, the volume keeps its class."""
+    try:
+        if given.get("EXTP_CLASS") and class_of(ask_value("GET", path)) != wanted_class():
+            ask("POST", path + "/move", {"class": wanted_class()})
+            print("archipelago: open: disk %s is moving to the class '%s'" % (disk(), wanted_class()), file=sys.stderr)
+    except Failure as failure:
+        # A wrong class must not keep an instance down after a failover.
+        print("archipelago: open: the class is unchanged: %s" % failure, file=sys.stderr)
 
 
 def refuse_unusable_access():
@@ -615,6 +654,8 @@ def clone_object(body):
 def make(name, size):
     origin, source = given.get("EXTP_ORIGIN"), origin_object()
     body = {"name": name, "size": size}
+    if has_classes():
+        body["class"] = wanted_class()
     if given.get("EXTP_ACCOUNT"):
         body["account"] = given["EXTP_ACCOUNT"]
     if origin:
@@ -882,6 +923,7 @@ def open_volume():
         update_labels(path)
         if exclusive:
             move_ownership(path, field(hold, "holder"))
+            update_class(path)
     except Failure as failure:
         # `gnt-backup export` opens a snapshot, which everybody may read.
         if failure.code != "read-only":
@@ -957,6 +999,7 @@ def verify():
     wanted_labels()
     source = origin_object()
     ask("GET", "/readyz")
+    refuse_unknown_class()
     if given.get("EXTP_ORIGIN") and not source:
         ask("GET", volume(given["EXTP_ORIGIN"]) + "/uri")
 
