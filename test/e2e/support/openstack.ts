@@ -1,6 +1,6 @@
 /** Runs the Python tests of the OpenStack drivers in Debian 13, where the drivers are installed from their packages. */
-import { mkdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { linkSync, mkdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { buildDriverPackages } from '../../../scripts/package/openstack.ts';
 import { temporaryDirectory } from './clients.ts';
 import { SCRIPTS } from './host.ts';
@@ -11,9 +11,20 @@ export const OPENSTACK_TOOLS = ['root', 'mmdebstrap', 'apt-ftparchive', 'ip', 'd
 
 const ROOT = join(import.meta.dirname, '../../..');
 
-/** The script starts in test/e2e/openstack/python, and finds the wheel and the Debian package in /opt/packages. */
-export function runWithOpenStack(variant: 'openstack' | 'openstack-cloud', script: string): Promise<Ended> {
+/**
+ * The script starts in test/e2e/openstack/python, and finds the wheel and the Debian package in /opt/packages.
+ * `sockets` maps paths below its /tmp to Unix sockets of this host.
+ */
+export function runWithOpenStack(
+  variant: 'openstack' | 'openstack-cloud',
+  script: string,
+  sockets: Readonly<Record<string, string>> = {},
+): Promise<Ended> {
   const scratch = temporaryDirectory();
+  for (const [path, socket] of Object.entries(sockets)) {
+    mkdirSync(dirname(join(scratch, 'tmp', path)), { recursive: true });
+    linkSync(socket, join(scratch, 'tmp', path));
+  }
   const output = join(scratch, 'checkout/changes/packages');
   mkdirSync(output, { recursive: true });
   const { version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string };
