@@ -26,7 +26,9 @@ export async function logWrites(store: BlockStore, map: OpenMap, offsets: readon
   const ignore = () => undefined;
   budget.add({
     blockSizeBytes: 4096,
+    className: 'default',
     isWriting: true,
+    isBlocked: false,
     heldBytes: 0,
     poll: ignore,
     setLimit: ignore,

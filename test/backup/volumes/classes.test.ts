@@ -3,15 +3,19 @@ import { expect, it, onTestFinished } from 'vitest';
 import { quietCommand } from '../../../chaos/sim/model/backups/commands.ts';
 import { makeDeterministic } from '../../../chaos/sim/model/backups/determinism.ts';
 import { ZEROS } from '../../../chaos/sim/model/cells.ts';
+import { withDevice } from '../../../chaos/sim/model/checks.ts';
 import { Cluster } from '../../../chaos/sim/model/cluster/cluster.ts';
+import { ACCOUNT } from '../../../chaos/sim/model/cluster/gateway.ts';
 import { raiseLevel } from '../../../chaos/sim/model/operations/maintenance.ts';
 import { Run } from '../../../chaos/sim/model/run.ts';
+import { submit } from '../../../chaos/sim/ownership/io.ts';
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import type { ObjectContext } from '../../../src/backup/objects/transfer.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { createSiteBackup } from '../../../src/backup/site/create.ts';
 import { restoreSite } from '../../../src/backup/site/restore.ts';
 import { classOf } from '../../../src/registry/index.ts';
+import { IO_WRITE } from '../../../src/volume/index.ts';
 
 /** Without classes, the store is like a directory. */
 async function startSite(id: string, classNames: readonly string[], first?: Run) {
@@ -63,4 +67,29 @@ it('a restore uses the requested class, else the recorded one, which only a dire
   const directory = await startSite('d', [], source.run);
   for (const work of [all(), one()]) await directory.attempt(work);
   expect(Object.values(directory.classes())).toEqual(Array(4).fill('default'));
+});
+
+it('the requested class also takes buckets, and the data of objects that were copied from snapshots', async () => {
+  onTestFinished(makeDeterministic());
+  const source = await startSite('a', ['cold']);
+  const node = source.run.anyNode();
+  await source.api('createVolume', { body: { name: 'disk', size: 1 << 22, class: 'cold' } });
+  const write = async (device: Parameters<typeof submit>[0]) =>
+    submit(device, IO_WRITE, 0, new Uint8Array(512).fill(1));
+  await source.run.succeed(withDevice(node, source.run.registry.byName('disk')!, write));
+  await source.api('snapshotVolume', { name: 'disk', body: { name: 'v1' } });
+  await source.run.succeed(node.gateway.request('PUT', '/box'));
+  await source.run.succeed(node.gateway.request('PUT', '/box/image', { 'x-copy-from': '/snapshots/v1' }));
+  for (const name of ['v1', 'disk']) await source.api('removeVolume', { name });
+  expect(await source.attempt((context) => createSiteBackup({}, context))).toMatchObject({ ok: true });
+
+  const other = await startSite('b', ['fast'], source.run);
+  expect(await other.attempt((context) => restoreSite({ all: true, class: 'fast' }, context))).toMatchObject({
+    ok: true,
+  });
+  expect(await other.api('getBucketClass', { account: ACCOUNT, query: { bucket: 'box' } })).toMatchObject({
+    class: 'fast',
+  });
+  const { classes } = other.run.cluster.faults.store;
+  expect([await classes!.countObjects('default', 9), await classes!.countObjects('fast', 9)]).toEqual([0, 1]);
 });
