@@ -124,6 +124,9 @@ export interface LivenessNotice {
   readonly livenessEpoch: LivenessEpoch;
 }
 
+/** With `hasClasses`, the cycle must read the list of classes. Otherwise it may know only the default pool. */
+export type CycleRequest = GcCycleStart & { readonly hasClasses?: boolean };
+
 /** The progress of the full scan, or else of the scoped cycle, whose start only its own node records. */
 export interface CycleProgress extends GcProgress {
   readonly scopedStartedAt?: string;
@@ -338,11 +341,11 @@ const STORE_METHODS = {
     idempotent: true,
   }),
   keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
-  collect: method<GcCycleStart, GcResult>(ESSENTIAL),
+  collect: method<CycleRequest, GcResult>(ESSENTIAL),
   stopCollecting: method<None>(ESSENTIAL),
   /** These three serve scoped GC cycles. The first returns the open volumes in the scopes, by owner. */
   scopeOwners: method<{ removals: readonly Removal[] }, { node: string; ids: VolumeId[] }[]>(ESSENTIAL),
-  collectRemovals: method<{ begun: GcCycleStart; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
+  collectRemovals: method<{ begun: CycleRequest; removals: readonly Removal[] }, RemovalsResult>(ESSENTIAL),
   stopRemovals: method<None>(ESSENTIAL),
   /** Reads the store's directory before another node changes it. `finishMountProbe` then lists what is still stale. */
   startMountProbe: method<{ id: string }, readonly string[]>(ESSENTIAL),

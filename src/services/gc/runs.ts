@@ -1,7 +1,7 @@
 /** Runs GC cycles in the index process for the control process: one full scan and one scoped cycle at a time. */
 import { ArchipelagoError, type Clock, type Log, RateLimiter, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import type { CycleProgress, GcResult, RemovalsResult } from '../../cluster/protocol.ts';
+import type { CycleProgress, CycleRequest, GcResult, RemovalsResult } from '../../cluster/protocol.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { ClosedLogs, GcCycle } from '../../mapper/index.ts';
 import type { GcCycleStart, Removal, VolumeRecord } from '../../registry/index.ts';
@@ -35,25 +35,23 @@ export class GcRuns {
   }
 
   /** Runs a full scan. Resolves when it has ended, even if it failed. */
-  async collect(begun: GcCycleStart): Promise<GcResult> {
+  async collect(begun: CycleRequest): Promise<GcResult> {
     if (this.current) throw new ArchipelagoError('in-use', 'a GC cycle is already running on this node');
     const cycle = this.createCycle(begun, this.options.records);
     this.current = cycle;
-    const result = await this.report(cycle, cycle.run());
+    const result = await this.report(cycle, this.withClasses(begun, () => cycle.run()));
     this.current = null;
     return result;
   }
 
   /** Runs a scoped cycle, like `collect`. */
-  async collectRemovals(begun: GcCycleStart, removals: readonly Removal[]): Promise<RemovalsResult> {
+  async collectRemovals(begun: CycleRequest, removals: readonly Removal[]): Promise<RemovalsResult> {
     if (this.scoped) throw new ArchipelagoError('in-use', 'a scoped GC cycle is already running on this node');
     const cycle = this.createCycle(begun, () => this.options.scopeMembers(removals));
     this.scoped = cycle;
     this.scopedStartedAt = new Date(this.options.clock.wallMs()).toISOString();
-    const running = cycle.runScoped(
-      removals,
-      () => this.current !== null && this.current.progress.phase !== 'sweeping',
-    );
+    const isScanMarking = () => this.current !== null && this.current.progress.phase !== 'sweeping';
+    const running = this.withClasses(begun, () => cycle.runScoped(removals, isScanMarking));
     const result = await this.report(cycle, running, { removals: removals.length });
     this.scoped = null;
     return { ...result, isComplete: result.error === null && (await running) };
@@ -63,6 +61,11 @@ export class GcRuns {
     const owned = (await this.options.scopeMembers(removals)).filter(({ owner }) => owner !== null);
     const byNode = Map.groupBy(owned, ({ owner }) => owner!.node);
     return Array.from(byNode, ([node, records]) => ({ node, ids: records.map(({ id }) => id) }));
+  }
+
+  private withClasses<Result>({ hasClasses }: CycleRequest, run: () => Promise<Result>): Promise<Result> {
+    const { classes } = this.options.store;
+    return hasClasses && classes?.isInUse === false ? classes.list().then(run) : run();
   }
 
   private createCycle(begun: GcCycleStart, records: GcRunsOptions['records']): GcCycle {

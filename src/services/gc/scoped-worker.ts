@@ -133,7 +133,7 @@ export class ScopedGcWorker implements LeaderWorker {
     const { nextGeneration, nextVolumeId } = registry;
     const begun = { cycle: registry.collection().cycle + 1, nextGeneration, nextVolumeId };
     try {
-      return await request('collectRemovals', { begun, removals });
+      return await request('collectRemovals', { begun: { ...begun, hasClasses: registry.classes.size > 0 }, removals });
     } finally {
       signal.removeEventListener('abort', stop);
     }

@@ -273,7 +273,8 @@ export class GcWorker implements LeaderWorker {
       );
     });
     try {
-      const result = await (hang?.guard(() => request('collect', begun)) ?? request('collect', begun));
+      const run = () => request('collect', { ...begun, hasClasses: this.options.registry.classes.size > 0 });
+      const result = await (hang?.guard(run) ?? run());
       job.progress = { done: result.seen, total: null, unit: 'objects' };
       return result;
     } catch (error) {

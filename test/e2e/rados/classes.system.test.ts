@@ -51,6 +51,12 @@ requireTools(CEPH_TOOLS)('storage classes', () => {
       report: { movedBlocks: 8, movedBytes: SIZE, staying: [], clones: 1 },
     });
     expect(await counts()).toEqual([1, 8, 0]);
+    await cluster.json('volume', 'create', 'scratch', '--size', '1M', '--class', 'cold');
+    const scratch = await attach('scratch');
+    await scratch.write(0, original);
+    await scratch.close();
+    await cluster.json('volume', 'rm', 'scratch', '--permanent');
+    // It needs garbage collection in the pool.
     await cluster.json('class', 'rm', 'cold');
     await deletePool(ceph, cold);
 

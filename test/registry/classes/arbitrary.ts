@@ -13,6 +13,8 @@ export const CLASS_TYPES = [
   'recordMove',
   'endMove',
   'dropMoveSnapshots',
+  'adoptClasses',
+  'adoptClass',
 ] as const;
 
 type ClassType = (typeof CLASS_TYPES)[number];
@@ -57,6 +59,10 @@ export function classCommandFor(type: ClassType, flag: boolean, record: VolumeRe
       const result = flag ? { run: record?.move?.run ?? generation(1), report } : null;
       return { type, ...ofMove, result, finishedAt: NOON };
     }
+    case 'adoptClasses':
+      return { type, classes: flag ? [{ name: 'cold', pool: 'ec' }] : [] };
+    case 'adoptClass':
+      return { type, id: ofMove.id, class: flag ? 'cold' : 'default' };
     case 'dropMoveSnapshots':
       return { type };
   }
