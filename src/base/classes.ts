@@ -1,4 +1,4 @@
-/** The names of storage classes. The registry applies these rules, so they must never change. Browsers load this file. */
+/** The names of storage classes. Browsers load this file. */
 import type { Problem } from './names.ts';
 
 /** The class of the `blocks` pool, and the only class of a directory store. */

@@ -64,6 +64,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
     NFS: { test: '../chaos/process/uml/nfs.ts' },
     GlusterFS: { notRun: 'the tests run GlusterFS without its management daemon' },
   },
+  'docs/guides/classes.md': { '*': { test: 'e2e/rados/class-guide.long.test.ts' } },
   'docs/guides/disk-cache.md': { '*': { test: 'e2e/rados/disk-cache.system.test.ts' } },
   'docs/guides/encryption.md': {
     'Recover a lost cluster': { test: 'e2e/encryption/sealed-files.long.test.ts' },

@@ -330,7 +330,11 @@ type NewVolume = Pick<
   VolumeRecord,
   'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
 > &
-  Pick<VolumeRecord, 'manyWriters'> & { readonly class: string | undefined } & Lineage; // It is required, so that no command forgets `inheritClass`.
+  Pick<VolumeRecord, 'manyWriters'> &
+  InheritedClass &
+  Lineage;
+/** The field is required, so that no command forgets `inheritClass`. */
+type InheritedClass = { readonly class: string | undefined };
 type Lineage = Pick<VolumeRecord, 'image' | 'ancestorIds' | 'gcScope' | 'neverHadAccount'>;
 
 export function addVolume(state: State, { class: className, ...volume }: NewVolume): VolumeRecord {
