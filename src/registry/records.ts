@@ -175,6 +175,8 @@ export const moveProgress = z.strictObject({
   movedBytes: counter,
   /** Why the move makes no progress. */
   waiting: z.string().nullable(),
+  /** When it began to wait for space or for a retry. It stays until a run gets further than all before it. */
+  waitingSince: time.exactOptional(),
 });
 
 export type MoveProgress = Frozen<z.output<typeof moveProgress>>;

@@ -42,6 +42,9 @@ export const moveView = (z: Zod) =>
         totalBlocks: z.number(),
         movedBytes: z.number(),
         waiting: z.string().nullable().describe('why the move makes no progress; it keeps trying'),
+        waitingSince: timestamp(z)
+          .exactOptional()
+          .describe('only from a failure or a lack of space until it gets further'),
       })
       .nullable()
       .describe('it starts from 0 after an interruption, and quickly passes the blocks that were moved'),

@@ -26,6 +26,7 @@ const FIRST_RETRY_MS = 250;
 const LAST_RETRY_MS = 30_000;
 const SWEEP_MS = 10_000;
 const MAX_MESSAGE_LENGTH = 300;
+const QUEUED = 'other moves come first';
 
 export interface MoveWorkerOptions {
   readonly cluster: ClusterAccess;
@@ -38,6 +39,9 @@ interface ActiveMove {
   readonly id: VolumeId;
   readonly move: Generation;
   readonly job: Job<unknown>;
+  /** The most blocks that a run under this leader has passed. */
+  furthest: number;
+  waitingSince: string | undefined;
   /** The run in flight. It ends early if the registry no longer has it, as after a revert or a change of the rate. */
   run: { readonly id: Generation; readonly ended: AbortController } | null;
 }
@@ -100,7 +104,7 @@ export class MoveWorker implements LeaderWorker {
 
   private start({ id, name, move, trashed }: VolumeRecord): void {
     const job = startJob('move', trashed?.name ?? name, (control) => this.complete(active, control));
-    const active: ActiveMove = { id, move: move!.id, job, run: null };
+    const active: ActiveMove = { id, move: move!.id, job, run: null, furthest: 0, waitingSince: undefined };
     this.active.set(id, active);
     this.options.jobs.add(job, { caller: null, role: 'operator' });
     if (trashed) job.cancel(new ArchipelagoError('cancelled', 'the volume was moved to the trash'));
@@ -144,8 +148,7 @@ export class MoveWorker implements LeaderWorker {
         change.send('snapshot', { name, volumeName: change.record.name }),
       );
     }
-    if (this.active.size > MOVES_AT_ONCE)
-      await this.record(active, job, { ...NO_PROGRESS, waiting: 'other moves come first' });
+    if (this.active.size > MOVES_AT_ONCE) await this.record(active, job, { ...NO_PROGRESS, waiting: QUEUED });
     return this.turns.run(() => this.run(active, job), { signal: job.signal });
   }
 
@@ -178,8 +181,13 @@ export class MoveWorker implements LeaderWorker {
   }
 
   /** Never rejects: the progress is only for display. */
-  private async record(active: ActiveMove, job: JobControl, progress: MoveProgress): Promise<void> {
-    const { doneBlocks: done, totalBlocks: total, waiting } = progress;
+  private async record(active: ActiveMove, job: JobControl, reported: MoveProgress): Promise<void> {
+    const { waitingSince: _, ...figures } = reported;
+    const { doneBlocks: done, totalBlocks: total, waiting } = figures;
+    if (done > active.furthest || waiting === QUEUED) active.waitingSince = undefined;
+    active.furthest = Math.max(active.furthest, done);
+    if (waiting !== null && waiting !== QUEUED) active.waitingSince ??= this.options.cluster.now();
+    const progress = { ...figures, ...(active.waitingSince !== undefined && { waitingSince: active.waitingSince }) };
     job.progress = { done, total, unit: 'blocks', ...(waiting !== null && { waiting }) };
     if (isDeepStrictEqual(progress, this.moveOf(active)?.progress)) return;
     const { id, move } = active;
