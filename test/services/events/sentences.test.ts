@@ -52,6 +52,22 @@ describe('the events', () => {
     expect(apply({ type: 'finishCollection', cycle: 1, finishedAt: NOON, ...outcome })).toEqual([event]);
   });
 
+  it('follow a class and the moves to it', () => {
+    const { harness, take, apply } = setUp();
+    const volume = harness.create('db').id;
+    take();
+    const move = { type: 'beginMove', id: volume, class: 'cold', inherited: false, startedAt: NOON } as const;
+    const rates = [0, 1 << 20].map((bytesPerSecond) => ({ ...move, bytesPerSecond }));
+    expect(apply({ type: 'addClass', name: 'cold', pool: 'ec' }, ...rates)).toEqual([
+      'class.created: Class cold was created on the pool ec',
+      'volume.moveStarted: The move of volume db to class cold has started',
+    ]);
+    const end = { id: volume, move: harness.volume(volume).move!.id, result: null, finishedAt: NOON };
+    expect(apply({ type: 'endMove', ...end }, { type: 'removeClass', name: 'cold' })).toEqual([
+      'volume.moveCancelled: The move of volume db to class cold was cancelled',
+    ]);
+  });
+
   it("follow a volume's life", () => {
     const { harness, take, events } = setUp();
     const disk = harness.create('db').id;
