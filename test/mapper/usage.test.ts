@@ -6,6 +6,8 @@ import { backupSnapshotName, type Generation, type VolumeId } from '../../src/ba
 import type { SpaceMeter } from '../../src/blocker/index.ts';
 import { entryChange, plainEntry, type SpaceReport, scanSpace, withUnits } from '../../src/mapper/index.ts';
 import type { SpaceScanOptions } from '../../src/mapper/usage/scan.ts';
+import { LATEST_LEVEL, moveSnapshotName } from '../../src/registry/index.ts';
+import { NOON } from '../registry/harness.ts';
 import { runsInTier } from '../support/long-only.ts';
 import { SEED } from '../support/seed.ts';
 import { aged, partial } from './core/support.ts';
@@ -223,6 +225,23 @@ describe('a space scan', () => {
     expect(report).toMatchObject({ store: whole, groups: [[{ value: 'sales', volumes: 1, ...whole }]] });
     fixture.registry.do({ type: 'protect', id: snapshot, isProtected: true });
     expect((await scan(fixture)).volumes).toEqual(apart.volumes);
+  });
+
+  it("counts a move's snapshot with its volume", async () => {
+    const fixture = new GcFixture();
+    const { registry } = fixture;
+    registry.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+    const id = fixture.create('volume');
+    await fixture.open(id);
+    await fixture.write(id, 0, 1);
+    const goal = { class: 'default', inherited: false, bytesPerSecond: 0 };
+    const name = moveSnapshotName(registry.do({ type: 'beginMove', id, ...goal, startedAt: NOON }).move!.id);
+    const [generation, { epoch }] = [registry.reserve(id), registry.volume(id)];
+    const { root, durable } = await fixture.map(id).createSnapshotPoint(generation);
+    await durable;
+    registry.do({ type: 'moveSnapshot', id, epoch, generation, name, root, createdAt: NOON });
+    await fixture.write(id, 0);
+    expect((await scan(fixture)).store).toMatchObject({ sharedBytes: 0, objectBytes: 0, unreferencedBytes: 0 });
   });
 
   it('reads a shared page once', async () => {

@@ -54,7 +54,9 @@ const storeUsageView = (z: Zod) =>
     reserveBytes: z
       .number()
       .describe('allocated in advance for work on a full store; part of `usedBytes`, but not of `totalBytes`'),
-    usedBytes: z.number().describe('of the whole file system or the pools, as in the cluster status'),
+    usedBytes: z
+      .number()
+      .describe('of the whole file system or the pools, as in the cluster status: with classes, of `default`'),
     availableBytes: z.number().nullable(),
     ...quality(z),
   });

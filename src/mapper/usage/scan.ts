@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, temporaryKindOf, type VolumeId } from '../../base/index.ts';
 import { logOf } from '../../registry/generations.ts';
-import { isHidden, type VolumeRecord } from '../../registry/index.ts';
+import { isHidden, isMoveSnapshot, type VolumeRecord } from '../../registry/index.ts';
 import { Inventory, InventoryOverflow, type StoreShare } from './inventory.ts';
 import { type Footprint, UsageMarking, type UsageMarkingOptions } from './marking.ts';
 import { type SpaceUsage, tally } from './tally.ts';
@@ -174,13 +174,18 @@ function findInternalSnapshots(footprints: readonly Footprint[]): Set<Footprint>
   return new Set(footprints.filter(isInternal));
 }
 
-/** Returns the other footprints, in which each volume has the sets of its internal snapshots too. */
+/**
+ * Returns the other footprints, in which each volume has the sets of its internal snapshots too. That includes the
+ * hidden snapshot of its move. What only such a snapshot of an ended move keeps is garbage.
+ */
 function mergeIntoVolumes(footprints: readonly Footprint[], internal: ReadonlySet<Footprint>): Footprint[] {
   const byVolume = Map.groupBy(internal, ({ record }) => record.originId);
+  const ofMoves = footprints.filter(({ record }) => isMoveSnapshot(record.name));
   return footprints.flatMap((footprint) => {
-    if (internal.has(footprint)) return [];
-    const snapshots = byVolume.get(footprint.record.id);
-    if (snapshots === undefined) return footprint;
+    const { id, name, move } = footprint.record;
+    if (internal.has(footprint) || isMoveSnapshot(name)) return [];
+    const snapshots = [...(byVolume.get(id) ?? []), ...ofMoves.filter(({ record }) => record.id === move?.snapshotId)];
+    if (snapshots.length === 0) return footprint;
     const parts = [footprint, ...snapshots];
     const problem = parts.find((part) => part.problem !== null)?.problem ?? null;
     return { ...footprint, sets: parts.flatMap(({ sets }) => sets), problem };

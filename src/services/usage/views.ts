@@ -3,7 +3,7 @@ import type { Output, StoreUsageView, UsageTotalView, UsageView } from '../../ap
 import { assert, type VolumeId } from '../../base/index.ts';
 import { visitInSlices } from '../../cluster/slices.ts';
 import type { GroupSpace, VolumeSpace } from '../../mapper/index.ts';
-import { isHidden, logOf, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { isHidden, isMoveSnapshot, logOf, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import type { ScanResult } from './space-scan-child.ts';
 
 const CHANGED = 'volumes or snapshots were created, removed or reverted during or after the scan';
@@ -129,6 +129,7 @@ export class UsageViews {
     const record = this.registry.recordById(id);
     if (record === null) return `the map of a removed volume (id:${id})`;
     if (record.trashed) return `the map of ${record.kind} '${record.trashed.name}' in the trash (id:${id})`;
+    if (isMoveSnapshot(record.name)) return "the map of a move's snapshot";
     if (record.kind === 'table') return 'the object index';
     return isHidden(record.name) ? 'the map of a copied snapshot' : `the map of ${record.kind} '${record.name}'`;
   }
