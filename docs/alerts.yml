@@ -205,11 +205,13 @@ groups:
           description: The oldest request has waited for {{ $value | humanizeDuration }}.
           runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
+      # With storage classes, the health alerts report a class that is full or nearly full.
       - alert: ArchipelagoStoreNearlyFull
         expr: |
           max by (job) (archipelago_store_available_bytes)
           / (max by (job) (archipelago_store_available_bytes) + max by (job) (archipelago_store_used_bytes)) < 0.15
           unless on (job) archipelago_health_finding_muted{code=~"store-nearly-full|store-full"}
+          unless on (job) archipelago_class_available_bytes
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -222,6 +224,7 @@ groups:
           max by (job) (archipelago_store_available_bytes)
           / (max by (job) (archipelago_store_available_bytes) + max by (job) (archipelago_store_used_bytes)) < 0.05
           unless on (job) archipelago_health_finding_muted{code=~"store-nearly-full|store-full"}
+          unless on (job) archipelago_class_available_bytes
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -231,11 +234,22 @@ groups:
           runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreFillsUp
-        expr: max by (job) (predict_linear(archipelago_store_available_bytes[6h], 4 * 86400)) < 0
+        expr: |
+          max by (job) (predict_linear(archipelago_store_available_bytes[6h], 4 * 86400)) < 0
+          unless on (job) archipelago_class_available_bytes
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: The store of {{ $labels.job }} will be full within four days
+          description: The prediction is based on the growth of the last six hours.
+          runbook: docs/guides/operating.md#full-store
+
+      - alert: ArchipelagoClassFillsUp
+        expr: max by (job, class) (predict_linear(archipelago_class_available_bytes[6h], 4 * 86400)) < 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: The storage class {{ $labels.class }} of {{ $labels.job }} will be full within four days
           description: The prediction is based on the growth of the last six hours.
           runbook: docs/guides/operating.md#full-store
 

@@ -36,6 +36,26 @@ const nodeView = (z: Zod) =>
     probes: nodeProbes(z).exactOptional().describe('absent while the node is down'),
   });
 
+export type QuotaView = Infer<typeof quotaView>;
+const quotaView = (z: Zod) =>
+  z.object({
+    pool: z.string(),
+    setting: z.enum(['max_bytes', 'max_objects']),
+    limit: z.number(),
+    used: z.number(),
+    holeBytes: z.number().describe('the part of `used` that is holes in sparse objects'),
+  });
+
+export type ClassSpaceView = Infer<typeof classSpaceView>;
+const classSpaceView = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    usedBytes: z.number().nullable().describe('in its pool; null if unknown'),
+    availableBytes: z.number().nullable().describe('0 also if the maps pool is full; null if unknown'),
+    lost: z.literal(true).exactOptional().describe('only while its pool does not exist'),
+    quotas: z.array(quotaView(z)).exactOptional(),
+  });
+
 export type ClusterView = Infer<typeof clusterView>;
 const clusterView = (z: Zod) =>
   z.object({
@@ -74,17 +94,13 @@ const clusterView = (z: Zod) =>
         .exactOptional()
         .describe("Ceph's OSDs that are down and not marked out; absent if there are none"),
       quotas: z
-        .array(
-          z.object({
-            pool: z.string(),
-            setting: z.enum(['max_bytes', 'max_objects']),
-            limit: z.number(),
-            used: z.number(),
-            holeBytes: z.number().describe('the part of `used` that is holes in sparse objects'),
-          }),
-        )
+        .array(quotaView(z))
         .exactOptional()
         .describe("the quotas of Ceph's pools that are not full; absent if there are none"),
+      classes: z
+        .array(classSpaceView(z))
+        .exactOptional()
+        .describe('only with several storage classes; the other figures are then those of `default`; since 0.8.0'),
       silent: z
         .boolean()
         .exactOptional()

@@ -69,6 +69,15 @@ const storeProbe = (z: Zod) =>
     hint: z.string().exactOptional().describe('the remedy for that cause, if it is known'),
   });
 
+export type ClassProbe = Infer<typeof classProbe>;
+const classProbe = (z: Zod) =>
+  storeProbe(z)
+    .pick({ error: true, hint: true })
+    .extend({
+      name: z.string(),
+      state: z.enum(['unresponsive', 'failing', 'unfinished']).describe('`unfinished`: its creation or removal is'),
+    });
+
 export type CertificateProbe = Infer<typeof certificateProbe>;
 const certificateProbe = (z: Zod) =>
   z.object({
@@ -115,6 +124,7 @@ export const nodeProbes = (z: Zod) =>
     gateway: gatewayProbe(z),
     objectIndex: indexProbe(z).describe("this node's part; the cluster status has the overall state"),
     store: storeProbe(z),
+    classes: z.array(classProbe(z)).exactOptional().describe('the faulty storage classes, if any; since 0.8.0'),
     logDisk: logDiskProbe(z).describe('the file system of the Raft log'),
     diskCache: diskCacheProbe(z).exactOptional().describe('absent without `store.diskCache`'),
     storeKey: z

@@ -345,6 +345,8 @@ export interface StoreStatus {
   readonly downOsds?: number[];
   /** The quotas of Ceph's pools; absent if there are none. */
   readonly quotas?: PoolQuota[];
+  /** The pool of the class, without the maps. Absent unless Ceph's store has classes. */
+  readonly pool?: { readonly name: string; readonly usedBytes: number; readonly isLost: boolean };
 }
 
 export interface PoolQuota {

@@ -81,7 +81,7 @@ export interface StartData {
 export interface DataStarted {
   /** The addresses on which the data process listens for other nodes. */
   readonly addresses: string[];
-  readonly store: StoreStatus;
+  readonly store: StoreReport;
   readonly storeIdentity?: NodeConfig['storeIdentity'];
 }
 
@@ -192,7 +192,19 @@ export interface DataProbes
   /** Set while `NodeStore.checkAccess` fails. */
   readonly accessFault?: Pick<NodeProbes['store'], 'error' | 'hint'> | undefined;
   readonly storeKey?: NodeProbes['storeKey'] | undefined;
+  readonly classes?: ClassesSample | undefined;
 }
+
+/** The storage classes as the data process finds them. */
+export interface ClassesSample {
+  /** The store's list, as it was last read. */
+  readonly listed: readonly { readonly name: string; readonly isClosed: boolean }[];
+  /** Set while the list cannot be read. */
+  readonly listFault?: Pick<NodeProbes['store'], 'error' | 'hint'>;
+  readonly faults: NonNullable<NodeProbes['classes']>;
+}
+
+export type StoreReport = Omit<StoreStatus, 'pool'> & Pick<ClusterView['store'], 'classes'>;
 
 export type NodeLoad = LoadReport & Pick<NodeProbes, 'diskCache'>;
 
@@ -350,7 +362,7 @@ const STORE_METHODS = {
   /** Reads the store's directory before another node changes it. `finishMountProbe` then lists what is still stale. */
   startMountProbe: method<{ id: string }, readonly string[]>(ESSENTIAL),
   finishMountProbe: method<{ id: string }, { stale: string[]; unsafe: string[] }>(ESSENTIAL),
-  storeStatus: method<None, StoreStatus>(ESSENTIAL),
+  storeStatus: method<None, StoreReport>(ESSENTIAL),
 };
 
 /** Methods and notices that concern every data process of a node. */

@@ -135,6 +135,12 @@ const CASES: Readonly<Record<string, Case>> = {
     notYetAt: '30m',
     every: '5m',
   },
+  ArchipelagoClassFillsUp: {
+    fires: { 'class_available_bytes{class="cold"}': '500-1x100' },
+    quiet: { 'class_available_bytes{class="cold"}': '10000-1x100' },
+    at: '8h',
+    every: '5m',
+  },
   ArchipelagoStoreSilent: { fires: { store_silent: '1x60' }, quiet: { store_silent: '0x60' } },
   ArchipelagoOldCopy: {
     fires: { store_copy_behind_seconds: '0+60x60' },

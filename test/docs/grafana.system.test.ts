@@ -39,6 +39,7 @@ const EXPECTED: Readonly<Record<string, number | Readonly<Record<string, number>
   'Failures C': 4,
   'Space A': 300,
   'Space B': 100,
+  'Space C': { cold: 70 },
   'Store latency A': { write: 99 },
   'Garbage collection A': 7200,
   'Object requests A': { 201: 12 },

@@ -75,6 +75,7 @@ export function knownSeries(node: 1 | 2): Record<string, string> {
     ...buckets('store_seconds', 'op="write",', 50),
     store_used_bytes: constant(300),
     store_available_bytes: constant(100),
+    'class_available_bytes{class="cold"}': constant(70),
     'object_requests_total{op="put_object",status="201"}': perSecond(4 * node),
     'object_received_bytes_total{op="put_object"}': perSecond(20 * node),
     'object_sent_bytes_total{op="put_object"}': perSecond(30 * node),

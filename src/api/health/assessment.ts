@@ -4,6 +4,7 @@ import { HEALTH_CODES, SEVERITIES } from './codes.ts';
 import type { HealthFacts } from './facts.ts';
 import { type HealthFinding, type HealthView, MAX_AFFECTED, votersOf } from './health.ts';
 import type { HealthProblem } from './problem.ts';
+import { checkClasses } from './rules/class.ts';
 import { checkClocks } from './rules/clock.ts';
 import { checkData } from './rules/data.ts';
 import { checkGaps } from './rules/gap.ts';
@@ -19,6 +20,7 @@ const RULES = [
   checkMembers,
   checkClocks,
   checkProbes,
+  checkClasses,
   checkGateways,
   checkIo,
   checkData,

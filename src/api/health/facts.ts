@@ -33,6 +33,8 @@ export interface HealthFacts {
   readonly replacedInUse?: readonly { readonly name: string }[];
   /** The volumes whose newest snapshot was taken without the sync of their mount. */
   readonly unsynced?: readonly { readonly name: string }[];
+  /** The moves that wait for space or for a retry. `since` is the time of their last progress. */
+  readonly waitingMoves?: readonly { readonly name: string; readonly since: string; readonly error: string }[];
   readonly summary: Fact<Pick<SummaryView, 'doubtful' | 'lostWritesAt' | 'gcSuspended'>>;
   /** The volumes behind the summary. Without them, the findings name none. */
   readonly volumes?: {

@@ -19,7 +19,18 @@ const healthFinding = (z: Zod) =>
     affected: z
       .array(
         z.object({
-          kind: z.enum(['node', 'zone', 'osd', 'volume', 'snapshot', 'account', 'schedule', 'worker', 'check']),
+          kind: z.enum([
+            'node',
+            'zone',
+            'osd',
+            'volume',
+            'snapshot',
+            'account',
+            'schedule',
+            'worker',
+            'check',
+            'class',
+          ]),
           name: z.string(),
         }),
       )

@@ -6,7 +6,7 @@
  * reports what is stored.
  */
 import { ArchipelagoError } from '../../base/index.ts';
-import type { LogSpace, PoolQuota } from '../store.ts';
+import type { LogSpace, PoolQuota, StoreStatus } from '../store.ts';
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import type { RadosClient } from './client.ts';
 import { monitorCommand } from './monitors.ts';
@@ -22,6 +22,7 @@ export interface PoolSpace extends SpaceMeasurement {
   readonly availableBytes: number | null;
   /** The quotas of a full pool, or of one without statistics, are left out. */
   readonly quotas: PoolQuota[];
+  readonly pool?: NonNullable<StoreStatus['pool']>;
 }
 
 interface Usage {
@@ -37,13 +38,16 @@ export async function poolSpace(client: RadosClient, mapsPool: string, blocksPoo
   const details = await poolDetails(client);
   const usage = await monitorCommand<Usage>(client, { prefix: 'df' });
   const blocks = await spaceOf(client, blocksPool, details, usage);
-  if (mapsPool === blocksPool) return blocks;
+  const name = findPool(client, blocksPool, details)?.pool_name ?? blocksPool;
+  const pool = { name, usedBytes: blocks.usedBytes, isLost: blocks.loss !== undefined };
+  if (mapsPool === blocksPool) return { ...blocks, pool };
   const maps = await spaceOf(client, mapsPool, details, usage);
   return {
     usedBytes: blocks.usedBytes + maps.usedBytes,
     availableBytes: maps.availableBytes === 0 ? 0 : blocks.availableBytes,
     spareBytes: maps.spareBytes < 0 ? maps.spareBytes : blocks.spareBytes,
     quotas: [...blocks.quotas, ...maps.quotas],
+    pool,
     ...(blocks.loss && { loss: blocks.loss }),
   };
 }

@@ -282,7 +282,7 @@ class RadosStore implements NodeStore {
   }
 
   async status(className = DEFAULT_CLASS): Promise<StoreStatus> {
-    const [{ usedBytes, availableBytes, quotas }, downOsds] = await Promise.all([
+    const [{ usedBytes, availableBytes, quotas, pool }, downOsds] = await Promise.all([
       this.classes.spaceOf(className),
       // The start of a data process, merges and the finding of a full store need only the space.
       findDownOsds(this.client).catch(() => []),
@@ -295,6 +295,7 @@ class RadosStore implements NodeStore {
       availableBytes,
       ...(downOsds.length > 0 && { downOsds }),
       ...(quotas.length > 0 && { quotas }),
+      ...(pool && this.classes.isInUse && { pool }),
     };
   }
 

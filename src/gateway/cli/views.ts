@@ -10,7 +10,7 @@ import type {
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
-import type { AssessedCluster } from '../../api/cluster.ts';
+import type { AssessedCluster, ClassSpaceView } from '../../api/cluster.ts';
 import { describeWait, waitHint } from '../../api/floor.ts';
 import { formerNameText } from '../../api/text/former-names.ts';
 import { DEFAULT_CLASS, formatLabel, plural, quotePadded, REPLACED_LABEL } from '../../base/index.ts';
@@ -224,19 +224,26 @@ export function checkReport({ name, ok, blocks, pages, problems }: Output<'check
     : [`'${visible(name)}' is damaged (${read}):`, ...problems.map((problem) => `  ${visible(problem)}`)].join('\n');
 }
 
+const UNKNOWN_SPACE = 'its used and available space are unknown';
+
+function classSpaceText({ usedBytes, availableBytes, lost }: ClassSpaceView): string {
+  if (usedBytes === null || availableBytes === null) return lost ? 'its pool does not exist' : UNKNOWN_SPACE;
+  return `${formatSize(usedBytes)} used, ${formatSize(availableBytes)} available`;
+}
+
 /** Renders `cluster status`, with the health summary first. */
 export function clusterReport(view: AssessedCluster, listed = view.nodes): string {
   const { leader, term, quorum, nodes, volumes, snapshots, store } = view;
   const available = store.availableBytes === null ? '' : `, ${formatSize(store.availableBytes)} available`;
+  const space = store.unknown ? UNKNOWN_SPACE : `${formatSize(store.usedBytes)} used${available}`;
   const head = sheet([
     ['leader', leader === null || !quorum ? 'none' : `${leader}, term ${term}`],
     ['volumes', `${volumes - snapshots}${snapshots > 0 ? ` (and ${plural(snapshots, 'snapshot')})` : ''}`],
     ...(view.trash ? [['trash', trashText(view.trash)] as const] : []),
     ['store', `${store.kind} ${store.location}`.trimEnd() + (store.encrypted ? ', encrypted' : '')],
-    [
-      '',
-      store.unknown ? 'its used and available space are unknown' : `${formatSize(store.usedBytes)} used${available}`,
-    ],
+    ...(store.classes?.map((each) => ['', `class ${each.name}: ${classSpaceText(each)}`] as const) ?? [
+      ['', space] as const,
+    ]),
     ...((store.copyBehindMs ?? 0) > BACKUP_LAG_WARNING_MS
       ? [['', `its registry backup is ${Math.round((store.copyBehindMs ?? 0) / 1000)} s behind`] as const]
       : []),

@@ -239,7 +239,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     kept,
     registered,
   };
-  return { addresses: net.addresses, store: await store.status(), storeIdentity: config.storeIdentity };
+  return { addresses: net.addresses, store: await services.classWatch.status(), storeIdentity: config.storeIdentity };
 }
 
 function clientFile(config: NodeConfig, directory: string, bootId: string, log: Log): ClientFile {
@@ -322,6 +322,7 @@ function probe(): DataProbes {
     storeProblem: nodeStore.pin?.problem ?? undefined,
     accessFault: data().storeAccess.sample(),
     storeKey: data().sampleStoreKey(),
+    classes: data().classWatch.sample(),
   };
 }
 

@@ -24,6 +24,7 @@ import type { ClientStorage } from '../../services/nbd-clients/client-file.ts';
 import { ClientTable } from '../../services/nbd-clients/client-table.ts';
 import { NamedWriters } from '../../services/nbd-clients/named-writers.ts';
 import { sweeperMethods } from '../../services/nodes/removed-node-sweeper.ts';
+import { ClassWatch } from '../../services/probes/classes.ts';
 import { DiskCacheWatch } from '../../services/probes/disk-cache.ts';
 import { storeKeyMethods } from '../../services/store-keys/data-methods.ts';
 import {
@@ -85,6 +86,7 @@ export interface DataServices {
   readonly logBudget: LogBudget | null;
   readonly healings: Healings;
   readonly diskCache: DiskCacheWatch;
+  readonly classWatch: ClassWatch;
   readonly index: IndexChild;
   readonly routes: IndexRoutes;
   /** Resolves when this process has received everything that was committed before the call. */
@@ -164,6 +166,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
     logBudget,
     healings,
     diskCache: new DiskCacheWatch(() => store.diskCache?.status(), clock),
+    classWatch: new ClassWatch(store, clock),
     index,
     routes,
     countGarbageEvents,
@@ -319,6 +322,6 @@ export function serviceMethods(
     },
     release: ({ id, epoch }) =>
       data().routes.isIndex(id) ? data().index.release() : data().volumes.release(id, epoch),
-    storeStatus: () => data().store.status(),
+    storeStatus: () => data().classWatch.status(),
   } satisfies Partial<Handlers<DataMethods>>;
 }

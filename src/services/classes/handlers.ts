@@ -41,8 +41,9 @@ async function listClasses(cluster: ClusterAccess, { request, config }: ClassOpt
     all.map(async (view) => {
       // The list must also work while Ceph's monitors are down.
       const status = await request('classStatus', { name: view.name }).catch(() => null);
-      const isKnown = status !== null && (status.kind !== 'rados' || status.availableBytes !== null);
-      return { ...view, usedBytes: isKnown ? status.usedBytes : null, availableBytes: status?.availableBytes ?? null };
+      if (status === null || status.pool?.isLost || (status.kind === 'rados' && status.availableBytes === null))
+        return { ...view, usedBytes: null, availableBytes: null };
+      return { ...view, usedBytes: (status.pool ?? status).usedBytes, availableBytes: status.availableBytes };
     }),
   );
 }

@@ -121,9 +121,10 @@ export class GcWorker implements LeaderWorker {
     // A store that does not respond cannot be collected either.
     const status = await request('storeStatus', {}).catch(() => null);
     this.isCheckingSpace = false;
-    if (status?.availableBytes == null || !this.tenure?.isActive || this.cycle !== null) return;
-    const isLow = status.availableBytes < (status.usedBytes + status.availableBytes) * LOW_SPACE;
-    if (!isLow) return;
+    if (status === null || !this.tenure?.isActive || this.cycle !== null) return;
+    const isLow = ({ usedBytes, availableBytes }: Record<'usedBytes' | 'availableBytes', number | null>) =>
+      availableBytes !== null && availableBytes < ((usedBytes ?? 0) + availableBytes) * LOW_SPACE;
+    if (!(status.classes?.some(isLow) ?? isLow(status))) return;
     // The end of a scan also closes the descriptors that keep the space of deleted files.
     this.baseline.invalidate();
     this.wake(this.restMs());

@@ -28,11 +28,20 @@ export function registryFacts(registry: Registry, clusterId: string, nowMs: numb
     standbyConflicts: findNameConflicts(registry, clusterId),
     replacedInUse: findReplacedInUse(registry),
     unsynced: findUnsyncedVolumes(registry),
+    waitingMoves: findWaitingMoves(registry),
     liveNodes: new Set(registry.nodes().flatMap(({ name, alive }) => (alive ? name : []))),
     scrub: scrubResults(registry),
     schedules: scheduleViews(registry, nowMs),
     gc: { last, pending: wanted > cycle || registry.removals.size > 0 },
   };
+}
+
+function findWaitingMoves(registry: Registry): NonNullable<HealthFacts['waitingMoves']> {
+  const moving = registry.byIds(registry.indexes.byTrait.ids('moving')).sort((a, b) => a.id - b.id);
+  return moving.flatMap(({ name, move }) => {
+    const { waiting: error, waitingSince: since } = move?.progress ?? {};
+    return error && since ? { name, since, error } : [];
+  });
 }
 
 function findReplacedInUse(registry: Registry): VolumeRecord[] {

@@ -35,6 +35,7 @@ import { trashMetrics } from '../trash/metrics.ts';
 import { coverageMetrics } from '../volume-lists/metrics.ts';
 import { accountMetrics } from './accounts.ts';
 import { certificateMetric } from './certificates.ts';
+import { classMetrics } from './classes.ts';
 import type { ControlCounts } from './counts.ts';
 import { diskCacheMetrics } from './disk-cache.ts';
 import { healthMetrics } from './health.ts';
@@ -130,6 +131,7 @@ export class NodeMetrics {
           ]),
       ...(data === null ? [] : volumeMetrics(data.series, this.sources.registry)),
       ...ofStore(remote),
+      ...classMetrics(remote.store.classes ?? [], this.sources.registry),
       clusterGauge(
         'lost_writes_timestamp_seconds',
         'By volume: when a write-back error of the store has last lost writes.',
@@ -376,12 +378,14 @@ function ofStore({ store, data }: RemoteValues): MetricFamily[] {
     gauge('store_silent', '1 while the store is unresponsive to this node.', unresponsive ? 1 : 0),
     clusterGauge(
       'store_used_bytes',
-      'Used space in the store, including that of other programs. Missing while it is unknown.',
+      'Used space in the store, including that of other programs. Missing while it is unknown. ' +
+        'With classes, that of the class default and the maps.',
       isUsageUnknown(store) ? [] : usedBytes,
     ),
     clusterGauge(
       'store_available_bytes',
-      'Free space for guests, without the reserve. Missing where the store has no limit.',
+      'Free space for guests, without the reserve. Missing where the store has no limit. ' +
+        'With classes, that of the class default.',
       availableBytes ?? [],
     ),
     gauge(

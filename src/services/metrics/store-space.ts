@@ -1,26 +1,26 @@
 /** Caches the store's location and free space, so that an unresponsive store does not block status requests. */
 import { type Clock, withTimeout } from '../../base/index.ts';
-import type { StoreStatus } from '../../blocker/index.ts';
+import type { StoreReport } from '../../cluster/protocol.ts';
 
 const RESPONSE_TIMEOUT_MS = 500;
 
 export class StoreSpaceMonitor {
   /** Null until the store has been opened. */
-  private latest: StoreStatus | null = null;
+  private latest: StoreReport | null = null;
   private fetching: Promise<void> | null = null;
   private readonly clock: Clock;
-  private readonly fetch: () => Promise<StoreStatus>;
+  private readonly fetch: () => Promise<StoreReport>;
 
-  constructor(clock: Clock, send: () => Promise<StoreStatus>) {
+  constructor(clock: Clock, send: () => Promise<StoreReport>) {
     this.clock = clock;
     this.fetch = send;
   }
 
-  opened(status: StoreStatus): void {
+  opened(status: StoreReport): void {
     this.latest = status;
   }
 
-  async status(): Promise<StoreStatus | null> {
+  async status(): Promise<StoreReport | null> {
     this.fetching ??= this.fetch()
       .then((status) => this.opened(status))
       .finally(() => {

@@ -9,6 +9,7 @@ import type { FrontLink } from '../../daemon/front/link.ts';
 import { ProcessWatch, SAMPLE_MS, type WatchedProcess } from '../../daemon/process-watch.ts';
 import { certificatesInUse } from '../../sockets/certificates.ts';
 import type { GatewayWatch } from '../object-gateway/watch.ts';
+import { type ClassRecords, ClassRecordWatch } from './class-records.ts';
 import { FlapWatch } from './flapping.ts';
 import { FrontWatch } from './front.ts';
 import { LinkWatch, type PeerRecords } from './links.ts';
@@ -25,7 +26,7 @@ export interface ProberOptions {
   readonly gateway: Pick<GatewayWatch, 'sample' | 'probe' | 'certificates'>;
   readonly admission: Pick<RaftAdmission, 'isStoreUnresponsive' | 'storeError'>;
   readonly links: Pick<ClusterLinks, 'disconnected' | 'losses'>;
-  readonly registry: PeerRecords;
+  readonly registry: PeerRecords & { readonly classes: ClassRecords };
   readonly logDisk: LogDiskWatch;
 }
 
@@ -37,6 +38,7 @@ export class Prober {
   private readonly dataLinks: LinkWatch;
   private readonly controlFlaps: FlapWatch;
   private readonly dataFlaps: FlapWatch;
+  private readonly classes = new ClassRecordWatch();
   /** The consecutive responses of the data process during which the store was unresponsive. */
   private storeMisses = 0;
 
@@ -53,6 +55,7 @@ export class Prober {
       this.storeMisses = options.admission.isStoreUnresponsive ? this.storeMisses + 1 : 0;
       this.dataLinks.sample(probes.disconnected);
       this.dataFlaps.sample(probes.losses);
+      this.classes.sample(options.registry.classes, probes.classes);
       return probes;
     });
   }
@@ -79,6 +82,7 @@ export class Prober {
       gateway: gateway.probe,
       objectIndex: isServing && latest !== null ? latest.objectIndex : { state: 'unknown' },
       store: { ...this.storeProbe(), usedBytes: null, availableBytes: null },
+      ...(isServing && this.classes.faults.length > 0 && { classes: this.classes.faults }),
       logDisk: { ...logDisk.probe, holdsStore: latest?.isLogOnStoreDisk ?? false },
       ...(isServing && latest?.diskCache && { diskCache: latest.diskCache }),
       ...(isServing && latest?.storeKey && { storeKey: latest.storeKey }),

@@ -11,6 +11,8 @@ const SAMPLES_PER_CHECK = 3;
 const OTHER_FINDINGS: readonly ErrorCode[] = ['no-space', 'timeout', 'unavailable'];
 
 export class StoreAccessWatch {
+  /** The samples since the start of the check in flight. */
+  waitingSamples = 0;
   private readonly store: Pick<NodeStore, 'checkAccess'>;
   private fault: DataProbes['accessFault'];
   private samples = 0;
@@ -22,6 +24,7 @@ export class StoreAccessWatch {
 
   /** Returns the result of the last completed check, and never waits for the store. */
   sample(): DataProbes['accessFault'] {
+    if (this.isChecking) this.waitingSamples++;
     if (this.samples++ % SAMPLES_PER_CHECK === 0 && !this.isChecking) void this.check();
     return this.fault;
   }
@@ -36,5 +39,6 @@ export class StoreAccessWatch {
       this.fault = OTHER_FINDINGS.includes(code) ? undefined : { error: message, ...(hint !== null && { hint }) };
     }
     this.isChecking = false;
+    this.waitingSamples = 0;
   }
 }

@@ -21,6 +21,14 @@ const nodes = (...members: Partial<NodeView>[]) => view({}, members);
 const store = (change: Partial<ClusterView['store']>) => view({ store: { ...HEALTHY.cluster.store, ...change } });
 const probes = (...changes: Partial<NodeProbes>[]) =>
   nodes(...changes.map((each) => ({ probes: { ...PROBES, ...each } })));
+/** The store's own figures are those of the first class. */
+const classes = (...free: (number | null)[]) => ({
+  kind: 'rados',
+  availableBytes: free[0] ?? null,
+  classes: free.map((availableBytes, at) => ({ name: ['default', 'cold'][at]!, usedBytes: 90, availableBytes })),
+});
+const COLD_QUOTA = { pool: 'ec', setting: 'max_objects', limit: 100, used: 90, holeBytes: 0 } as const;
+const coldIs = (state: 'unresponsive' | 'failing' | 'unfinished') => ({ classes: [{ name: 'cold', state }] });
 const certificate = (expiresAt: string | null, more = {}) =>
   probes({ certificates: [{ listener: 'nbd', kind: 'certificate', file: '/etc/a.pem', expiresAt, ...more }] });
 const cut = (control: string[], data: string[] = []) => ({ linksDown: { control, data } });
@@ -114,6 +122,39 @@ const FAULTS: [string, string, Partial<HealthFacts>][] = [
     'critical store-nearly-full',
     "'maps' has used 96% of its quota max_objects.",
     store({ quotas: [{ pool: 'maps', setting: 'max_objects', limit: 100, used: 96, holeBytes: 0 }] }),
+  ],
+  ['critical class-full', 'in class default.', store(classes(0, 90))],
+  ['critical store-full, critical class-full', 'The store is full', store(classes(0, 0))],
+  ['warning class-nearly-full', 'Class default is nearly full: 10%', store(classes(10, 90))],
+  ['critical class-nearly-full', 'fail. Space is also short in class default.', store(classes(10, 1))],
+  ['warning check-failed', 'free space', store(classes(90, null))],
+  [
+    'warning class-nearly-full',
+    "'ec' of class default has used 90%",
+    store({ quotas: [COLD_QUOTA], classes: [{ ...classes(90).classes[0]!, quotas: [COLD_QUOTA] }] }),
+  ],
+  ['warning store-nearly-full', "'maps'", store({ ...classes(90, 90), quotas: [{ ...COLD_QUOTA, pool: 'maps' }] })],
+  [
+    'critical class-unresponsive',
+    'cold (on nodes n1 and n3)',
+    probes(coldIs('unresponsive'), {}, coldIs('unresponsive')),
+  ],
+  [
+    'critical store-unresponsive',
+    'on node n1',
+    probes({ ...coldIs('unresponsive'), store: { ...PROBES.store, state: 'unresponsive' } }),
+  ],
+  ['critical class-failing', 'cold (on node n2)', probes({}, coldIs('failing'), {})],
+  ['warning class-unfinished', 'of class cold', probes(coldIs('unfinished'))],
+  [
+    'warning move-waiting',
+    'of volume old has been waiting for minutes. Cause: full.',
+    {
+      waitingMoves: [
+        { name: 'new', since: day(-0.001), error: 'full' },
+        { name: 'old', since: day(-0.002), error: 'full' },
+      ],
+    },
   ],
   ['note store-space-unknown', 'manager', store({ kind: 'rados', availableBytes: null })],
   [

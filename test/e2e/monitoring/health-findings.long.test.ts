@@ -12,6 +12,7 @@ import { DISK_TOOLS, OvercommittedDisk } from '../../support/overcommitted-disk.
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS } from '../support/ceph.ts';
 import { type Cluster, shareCluster, startCluster } from '../support/cluster.ts';
+import { CLASS_FAULTS } from '../support/health/class-faults.ts';
 import { objectFaults, WORKER_FAULTS } from '../support/health/data-faults.ts';
 import { type Fault, ownDisk, PATIENCE } from '../support/health/fault.ts';
 import { gatewayFaults } from '../support/health/gateway-faults.ts';
@@ -154,6 +155,10 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings on Ceph', () =>
   testFaults([MISSING_MANAGER, LOST_BASE_BLOCK, MISSING_CACHE_DISK, MISSING_CLASS, KILLED_OSD], () =>
     startCluster({ store: 'rados', nodes: 1 }),
   ),
+);
+
+requireTools([...CEPH_TOOLS, 'ceph-mgr'])('health findings of storage classes', () =>
+  testFaults(CLASS_FAULTS, shareCluster({ store: 'rados', nodes: 1 })),
 );
 
 requireTools(['root', 'minio', ...DISK_TOOLS])('health findings with S3', () =>

@@ -39,7 +39,7 @@ function setUp() {
   });
   const io = {
     links: { disconnected: () => [], losses: () => [] },
-    registry: { node: () => null },
+    registry: { node: () => null, classes: new Map() },
     logDisk: new LogDiskWatch(async () => 2 ** 30),
   };
   const prober = new Prober({ version: '0.10.0', clock, child, front, admission, gateway, ...io });

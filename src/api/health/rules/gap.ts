@@ -3,6 +3,11 @@ import type { HealthFacts } from '../facts.ts';
 import { affectedOf, listOf, namesOf, type RuleResults } from '../problem.ts';
 import { spaceOf } from './probe.ts';
 
+/** Without a manager no class is measured, which has a finding of its own. */
+function hasUnmeasuredClass({ store: { classes = [], availableBytes } }: HealthFacts['cluster']): boolean {
+  return Boolean(availableBytes) && classes.some((each) => each.availableBytes === null && !each.lost);
+}
+
 export function checkGaps(facts: HealthFacts): RuleResults {
   const { cluster, leader } = facts;
   const isMissing = {
@@ -12,7 +17,7 @@ export function checkGaps(facts: HealthFacts): RuleResults {
     'garbage collection': facts.gc === 'failed',
     'leader workers': leader === 'failed' || leader.workers === undefined,
     'recent changes': !cluster.quorum || facts.isLagging,
-    'free space': spaceOf(cluster) === null,
+    'free space': spaceOf(cluster) === null || hasUnmeasuredClass(cluster),
   };
   const checks = Object.entries(isMissing).flatMap(([name, missing]) => (missing ? { name } : []));
   const nodes = cluster.nodes.filter((node) => node.up && node.probes === undefined);

@@ -2,7 +2,6 @@
 import type { ClusterView } from '../../cluster.ts';
 import type { NodeProbes } from '../../probes.ts';
 import type { HealthFacts } from '../facts.ts';
-import { isStoreScarce } from '../health.ts';
 import {
   affectedOf,
   argumentOf,
@@ -14,9 +13,8 @@ import {
   type RuleResults,
   sentenceOf,
 } from '../problem.ts';
+import { describeQuotas, describeScarcity } from './space.ts';
 
-/** Below this fraction of free space, the object gateway may already refuse uploads. */
-const CRITICAL_SPACE_FRACTION = 0.05;
 const CERTIFICATE_WARNING_MS = 14 * 86_400_000;
 /** A revocation list is often valid for only a few days. */
 const CRL_WARNING_MS = 6 * 3_600_000;
@@ -55,7 +53,7 @@ export function checkProbes({ cluster, nowMs, isIndexDoubtful }: HealthFacts): R
 }
 
 /** Returns one probe of each node that has reported it, with the node's name. */
-export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates' | 'diskCache' | 'storeKey'>>(
+export function probesOf<Key extends Exclude<keyof NodeProbes, 'certificates' | 'diskCache' | 'storeKey' | 'classes'>>(
   { nodes }: ClusterView,
   key: Key,
 ) {
@@ -95,8 +93,9 @@ export function spaceOf(cluster: ClusterView): Pick<ClusterView['store'], 'usedB
 }
 
 function checkSpace(cluster: ClusterView): HealthProblem | false {
+  const { kind, classes, quotas = [] } = cluster.store;
   const space = spaceOf(cluster);
-  const isCeph = cluster.store.kind === 'rados';
+  const isCeph = kind === 'rados';
   if (isCeph && space?.availableBytes === null)
     return {
       code: 'store-space-unknown',
@@ -105,43 +104,24 @@ function checkSpace(cluster: ClusterView): HealthProblem | false {
         'and volumes use no write log.',
       hint: 'Start `ceph-mgr`.',
     };
-  if (space?.availableBytes == null || !isStoreScarce(space)) return checkQuotas(cluster);
   const empty = cluster.trash === undefined ? '' : '`archipelago trash empty` and ';
   const grow = isCeph ? 'add OSDs or raise the quota of the pool' : 'free or add space on its file system';
   const hint = `Remove volumes, snapshots or objects and run ${empty}\`archipelago gc run\`, or ${grow}.`;
-  if (space.availableBytes === 0)
-    return { code: 'store-full', message: 'The store is full. Writes of new data, snapshots and uploads fail.', hint };
-  const fraction = space.availableBytes / (space.usedBytes + space.availableBytes);
-  return {
-    code: 'store-nearly-full',
-    severity: fraction < CRITICAL_SPACE_FRACTION ? 'critical' : 'warning',
-    message:
-      `The store is nearly full: ${Math.floor(100 * fraction) || 'less than 1'}% is free. ` +
-      'When it is full, writes of new data fail.',
-    hint,
-  };
-}
-
-/** Holes can grow by their own size with the first writes after a snapshot, so they bring the warning forward. */
-function checkQuotas({ store: { quotas = [] } }: ClusterView): HealthProblem | false {
-  const [fullest] = quotas
-    .filter(
-      ({ limit, used, holeBytes }) =>
-        holeBytes > limit - used || isStoreScarce({ usedBytes: used, availableBytes: limit - used }),
-    )
-    .sort((a, b) => b.used / b.limit - a.used / a.limit);
-  if (fullest === undefined) return false;
-  const { pool, setting, limit, used, holeBytes } = fullest;
-  const percent = (amount: number) => `${Math.floor((100 * amount) / limit)}%`;
-  const holes = holeBytes >= limit / 100 ? `, ${percent(holeBytes)} for holes, which grow after each snapshot` : '';
-  return {
-    code: 'store-nearly-full',
-    severity: limit - used < CRITICAL_SPACE_FRACTION * limit ? 'critical' : 'warning',
-    message:
-      `Ceph's pool '${pool}' has used ${percent(used)} of its quota ${setting}${holes}. ` +
-      'At the quota, writes of new data fail.',
-    hint: `Remove snapshots, or raise the quota: \`ceph osd pool set-quota ${pool} ${setting} ${2 * limit}\`.`,
-  };
+  const message = 'The store is full. Writes of new data, snapshots and uploads fail.';
+  if (classes?.every(({ availableBytes }) => availableBytes === 0))
+    return {
+      code: 'store-full',
+      message,
+      hint: `Find the full pools with \`ceph df\`: the maps pool may be one. ${hint}`,
+    };
+  // Each class has findings of its own.
+  const { usedBytes = 0, availableBytes = null } = (classes ? null : space) ?? {};
+  if (availableBytes === 0) return { code: 'store-full', message, hint };
+  const ofClasses = new Set(classes?.flatMap((each) => each.quotas?.map(({ pool }) => pool) ?? []));
+  const scarcity =
+    (availableBytes === null ? null : describeScarcity('The store', { usedBytes, availableBytes })) ??
+    describeQuotas(quotas.filter(({ pool }) => !ofClasses.has(pool)));
+  return scarcity !== null && { code: 'store-nearly-full', hint, ...scarcity };
 }
 
 function checkOsds({ store: { downOsds = [] } }: ClusterView): HealthProblem | false {
