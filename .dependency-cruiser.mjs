@@ -56,7 +56,7 @@ const LIBRARIES = [...STORAGE, 'rpc'];
 
 const WEB = 'src/gateway/(web/(?!bundling/)|dashboard/web/|files/web/)';
 /** The only files of base that browser code imports. */
-const PORTABLE = '^src/base/(labels|portable)\\.ts$';
+const PORTABLE = '^src/base/(classes|labels|portable)\\.ts$';
 
 const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
   name: `layer-${layer}`,

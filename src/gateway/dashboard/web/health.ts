@@ -76,5 +76,6 @@ export function pageOfAffected({ kind, name }: HealthFinding['affected'][number]
   if (kind === 'snapshot') return `#/volumes?kind=all&${search}`;
   if (kind === 'node' || kind === 'zone') return `#/nodes?${search}`;
   if (kind === 'account') return `#/accounts?${search}`;
+  if (kind === 'class') return '#/space';
   return kind === 'schedule' ? '#/schedules' : undefined;
 }

@@ -26,6 +26,8 @@ const SCRUB: Link = ['Show the scrub', '#/jobs'];
 const LINKS: Record<string, Link> = {
   'store-full': SPACE,
   'store-nearly-full': SPACE,
+  'class-full': SPACE,
+  'class-nearly-full': SPACE,
   'data-damaged': SCRUB,
   'scrub-stalled': SCRUB,
   'gc-failing': ['Show garbage collection', '#/jobs'],

@@ -7,7 +7,7 @@ import { query, setQuery } from '../../../web/router.ts';
 import { api } from '../api.ts';
 import { useResource } from '../resource.ts';
 import { can } from '../session.ts';
-import { jobs } from '../stream.ts';
+import { cluster, jobs } from '../stream.ts';
 import {
   Badge,
   Button,
@@ -28,6 +28,7 @@ import {
   Table,
   Time,
 } from '../ui.ts';
+import { ClassesCard } from './space/classes.tsx';
 
 const ROWS = 100;
 /** A scan reads all maps, so the page accepts a recent one unless the user asks for a new one. */
@@ -73,6 +74,7 @@ export function SpacePage() {
         )
       }
     >
+      {cluster.value?.store.classes && <ClassesCard />}
       {error !== null && <ErrorNotice error={error} retry={measure} />}
       {data === undefined && error === null && (
         <Card>
@@ -123,7 +125,9 @@ function StoreCard({ store }: { store: StoreUsageView }) {
   const reserve = reserveBytes
     ? `, including a reserve of ${formatBytes(reserveBytes)} for failovers and removals on a full store`
     : '';
-  const capacityBytes = availableBytes === null ? null : ownBytes + otherBytes + availableBytes;
+  // With classes, the store's free space is that of one class.
+  const capacityBytes =
+    availableBytes === null || cluster.value?.store.classes ? null : ownBytes + otherBytes + availableBytes;
   const collect = can('collect') && store.unreferencedBytes > 0 && accuracy !== 'upper-bound';
   return (
     <Card

@@ -15,6 +15,7 @@ const KINDS = new Map<string, readonly [string, string]>([
   ['objects-check', ['Object index check', 'A check changes nothing.']],
   ['objects-repair', ['Object index repair', 'The index stays as it is.']],
   ['drain', ['Drain', 'Volumes that have moved stay on their new nodes, and the others stay here.']],
+  ['move', ['Volume move', 'The volume keeps its new class, and its data stays where it is.']],
   ['import', ['Import', 'The incomplete volume is removed, and the import command fails.']],
   ['export', ['Export', 'The volume is not changed, and the export command fails.']],
   ['backup', ['Backup', 'No backup is created. The next one reuses the data that was sent.']],

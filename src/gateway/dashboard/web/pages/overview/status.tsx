@@ -3,6 +3,7 @@
 import type { ScrubView, SummaryView } from '../../../../../api/admin.ts';
 import { isStoreScarce, isUsageUnknown } from '../../../../../api/health/health.ts';
 import { formatBytes, formatCount, formatPercent } from '../../../../web/format.ts';
+import { ClassMeter, describeClassSpace } from '../../components/class-space.tsx';
 import { Finding } from '../../components/finding.tsx';
 import { health, isStatusCurrent } from '../../live-health.ts';
 import { cluster } from '../../stream.ts';
@@ -104,6 +105,23 @@ export function Capacity({ summary }: { summary: SummaryView | undefined }) {
       Details
     </a>
   );
+  const classes = cluster.value?.store.classes;
+  if (classes !== undefined)
+    return (
+      <Card title="Capacity" actions={details}>
+        <ul class="class-capacities">
+          {classes.map((space) => (
+            <li key={space.name}>
+              <p>
+                <strong>{space.name}</strong> <span class="muted small">{describeClassSpace(space)}</span>
+              </p>
+              <ClassMeter space={space} />
+            </li>
+          ))}
+        </ul>
+        <p class="muted small">{formatBytes(summary?.provisionedBytes)} provisioned</p>
+      </Card>
+    );
   return (
     <Card title="Capacity" actions={details}>
       <div class="capacity">

@@ -9,6 +9,7 @@ import { can } from '../../session.ts';
 import { cluster, events } from '../../stream.ts';
 import { Button, Notice, Time } from '../../ui.ts';
 import { checkVolume, migrations } from './changing.tsx';
+import { MoveNotice } from './classes.tsx';
 import { acceptReplaced, acceptVolume } from './destroying.tsx';
 import { listLink } from './target.ts';
 import { RefusalNotice } from './writers.tsx';
@@ -47,6 +48,7 @@ export function VolumeAlerts({ volume }: { volume: VolumeInfoView }) {
       )}
       <ReplacementNotice volume={volume} />
       <RefusalNotice volume={volume} />
+      <MoveNotice volume={volume} />
       {volume.formerNames?.map((former) => (
         <Notice key={`${former.node}/${former.name}`} tone="warning">
           <p>

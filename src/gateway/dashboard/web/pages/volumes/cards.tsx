@@ -32,6 +32,7 @@ import {
   Time,
 } from '../../ui.ts';
 import { editLabels } from './changing.tsx';
+import { describeClass, hasClasses } from './classes.tsx';
 import { clientName, uncountedText } from './client-counts.tsx';
 import { cloneSnapshot } from './creating.tsx';
 import {
@@ -89,6 +90,7 @@ export function DetailsCard({ volume, image }: { volume: VolumeInfoView; image: 
   const items: (Fact | false)[] = [
     kind === 'volume' && ['Owner', owner ? `${owner.node}, epoch ${owner.epoch}` : 'None until a client attaches'],
     hold.mode !== null && ['Open mode', holdFact],
+    hasClasses() && ['Storage class', describeClass(volume)],
     kind === 'volume' && ['Writers', volume.manyWriters ? 'Many' : 'One'],
     kind === 'volume' && ['I/O limits', describeLimits(volume)],
     originId !== null && [kind === 'volume' ? 'Clone of' : 'Snapshot of', originFact],

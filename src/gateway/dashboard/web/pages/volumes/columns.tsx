@@ -5,6 +5,7 @@ import { formatBytes, formatCount, plainText, plural } from '../../../../web/for
 import { labelLines } from '../../../../web/texts.ts';
 import { type Column, Icon, Name, Status, Time } from '../../ui.ts';
 import { stateBadges } from './badges.tsx';
+import { describeClass, hasClasses } from './classes.tsx';
 import { schedulesSummary } from './coverage.tsx';
 import type { Listing, Row, Statistics } from './listing.ts';
 import { ClientsCell, IopsCell, LatencyCell } from './live-cells.tsx';
@@ -31,6 +32,7 @@ export function columnsOf({ filters }: Listing, statistics: Statistics | undefin
     { header: 'Name', kind: 'main', sortKey: 'name', cell: nameCell },
     { header: 'Size', kind: 'number', sortKey: 'size', cell: ({ size }) => formatBytes(size) },
     { header: 'Allocated', kind: 'number', hide: 'medium', sortKey: 'allocated', cell: allocated },
+    hasClasses() && { header: 'Class', hide: 'medium', cell: describeClass },
     { header: children, kind: 'number', hide: 'narrow', sortKey: 'children', cell: childrenCell },
     hasCoverage && { header: 'Schedules', hide: 'narrow', sortKey: 'schedules', cell: schedules },
     hasCoverage && { header: 'Last backup', hide: 'medium', sortKey: 'last-backup', cell: backupCell },

@@ -16,6 +16,7 @@ import {
   toast,
   toastWarnings,
 } from '../../ui.ts';
+import { ClassField } from './classes.tsx';
 import { AccountField, optionalSizeFrom, SizeField, sizeFrom } from './fields.tsx';
 import { ImageField } from './image-field.tsx';
 import { addressOf, type Target } from './target.ts';
@@ -37,7 +38,7 @@ async function openWhenCreated(creation: Promise<VolumeView | CloneView>): Promi
 }
 
 export function createVolume(): void {
-  const submit = ({ name = '', size, blockSize, labels = '', account }: FormValues) => {
+  const submit = ({ name = '', size, blockSize, labels = '', account, class: className }: FormValues) => {
     const entries = Object.entries(labelChanges({}, labels));
     const body = {
       name,
@@ -45,6 +46,7 @@ export function createVolume(): void {
       blockSize: sizeFrom(blockSize),
       labels: Object.fromEntries(entries.flatMap(([key, value]) => (value === null ? [] : [[key, value]]))),
       account: account || undefined,
+      class: className,
     };
     return openWhenCreated(api('createVolume', { body }));
   };
@@ -52,6 +54,7 @@ export function createVolume(): void {
     <FormDialog title="Create a volume" action="Create" onSubmit={submit}>
       <Field name="name" label="Name" required />
       <SizeField initial="10G" />
+      <ClassField />
       <details class="more-fields">
         <summary>More options</summary>
         <div class="stack">
@@ -71,8 +74,8 @@ export function createVolume(): void {
 }
 
 export function cloneSnapshot(snapshot: Target): void {
-  const submit = async ({ name = '', size, account }: FormValues) => {
-    const body = { name, size: optionalSizeFrom(size), account: account || undefined };
+  const submit = async ({ name = '', size, account, class: className }: FormValues) => {
+    const body = { name, size: optionalSizeFrom(size), account: account || undefined, class: className || undefined };
     await openWhenCreated(api('cloneSnapshot', { name: await addressOf(snapshot), body }));
   };
   showDialog(
@@ -82,6 +85,7 @@ export function cloneSnapshot(snapshot: Target): void {
       </p>
       <Field name="name" label="Name" required />
       <SizeField fallback="the size of the snapshot" />
+      <ClassField inherited="That of the snapshot" />
       <AccountField fallback="the account of the snapshot" />
     </FormDialog>,
   );
@@ -91,12 +95,13 @@ export function cloneSnapshot(snapshot: Target): void {
 export const canCloneImages = () => hasRole('admin');
 
 export function cloneImage(image = ''): void {
-  const submit = ({ file = '', name = '', size, account, raw }: FormValues) => {
+  const submit = ({ file = '', name = '', size, account, raw, class: className }: FormValues) => {
     const body = {
       file: file.replace(/^object:/, ''),
       name,
       size: optionalSizeFrom(size),
       account: account || undefined,
+      class: className || undefined,
       format: raw ? 'raw' : 'auto',
     } as const;
     return openWhenCreated(api('cloneFile', { body }));
@@ -106,6 +111,7 @@ export function cloneImage(image = ''): void {
       <ImageField initial={image} />
       <Field name="name" label="Name" required />
       <SizeField fallback="the size of the disk in the image" />
+      <ClassField inherited="That of the image" />
       <AccountField fallback="none" />
       <Checkbox name="raw" label="Use the bytes unchanged" hint="Do not detect the image format." />
     </FormDialog>,

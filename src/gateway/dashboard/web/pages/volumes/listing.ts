@@ -24,6 +24,8 @@ const FIELDS = [
   'createdAt',
   'children',
   'coverage',
+  'class',
+  'move',
 ] as const;
 
 export type Row = Pick<VolumeRow, (typeof FIELDS)[number]>;

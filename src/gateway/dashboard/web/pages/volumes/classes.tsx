@@ -1,0 +1,44 @@
+/** The storage class of a volume, and the progress of its move. */
+import type { VolumeView } from '../../../../../api/admin.ts';
+import { DEFAULT_CLASS } from '../../../../../base/classes.ts';
+import { formatBytes, formatCount, plainText } from '../../../../web/format.ts';
+import { cluster } from '../../stream.ts';
+import { Field, Meter, Notice } from '../../ui.ts';
+
+export const hasClasses = () => cluster.value?.store.classes !== undefined;
+
+export function describeClass({ class: name = DEFAULT_CLASS, move }: Pick<VolumeView, 'class' | 'move'>): string {
+  return move?.state === 'running' ? `${name} (moving)` : name;
+}
+
+/** `inherited` names the first option, whose value is empty. Without it, the default class is proposed. */
+export function ClassField({ inherited }: { inherited?: string }) {
+  const names = cluster.value?.store.classes?.flatMap(({ name, lost }) => (lost ? [] : name));
+  if (names === undefined) return null;
+  const options = [...(inherited ? [['', inherited] as const] : []), ...names.map((name) => [name, name] as const)];
+  const hint = 'Selects the Ceph pool for new data.';
+  return <Field name="class" label="Storage class" options={options} initial={options[0]?.[0]} hint={hint} />;
+}
+
+export function MoveNotice({ volume: { class: name = DEFAULT_CLASS, move } }: { volume: VolumeView }) {
+  if (move === undefined) return null;
+  if (move.state !== 'running')
+    return (
+      <Notice>
+        The move to class {name} was cancelled, so some data is in other classes. <code>archipelago volume move</code>{' '}
+        completes it.
+      </Notice>
+    );
+  const { doneBlocks = 0, totalBlocks = 0, movedBytes = 0, waiting = null } = move.progress ?? {};
+  return (
+    <Notice tone={waiting === null ? 'info' : 'warning'}>
+      <p>
+        <strong>Moving to class {name}.</strong>{' '}
+        {totalBlocks > 0 &&
+          `${formatCount(doneBlocks)} of ${formatCount(totalBlocks)} blocks are done, ${formatBytes(movedBytes)} moved. `}
+        {waiting === null ? 'I/O continues.' : `The move is waiting: ${plainText(waiting)}.`}
+      </p>
+      <Meter progress label="Progress of the move" value={doneBlocks} max={totalBlocks || null} />
+    </Notice>
+  );
+}
