@@ -1,4 +1,4 @@
-/** Compares the store's list of classes with the registry's. They differ briefly in each `class create` and `class rm`. */
+/** Compares the store's list of classes with the registry's. They differ briefly during each change of a class. */
 import type { ClassProbe } from '../../api/probes.ts';
 import type { ClassesSample } from '../../cluster/protocol.ts';
 import type { ClassRecord } from '../../registry/index.ts';

@@ -48,7 +48,7 @@ function checkAccess(cluster: ClusterView): RuleResults {
     })),
     problemOf('class-unfinished', 'class', faultsOf(cluster, 'unfinished'), (classes) => ({
       message: `The creation or removal of ${classesOf(classes)} is not finished, so no new volume can use it.`,
-      hint: 'Unless `archipelago class rm` is still running, repeat it, or `archipelago class create` to keep the class.',
+      hint: 'Unless `archipelago class rm` is still running, repeat it. To keep the class, repeat `class create`.',
     })),
   ];
 }

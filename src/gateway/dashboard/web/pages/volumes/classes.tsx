@@ -25,17 +25,17 @@ export function MoveNotice({ volume: { class: name = DEFAULT_CLASS, move } }: { 
   if (move.state !== 'running')
     return (
       <Notice>
-        The move to class {name} was cancelled, so some data is in other classes. <code>archipelago volume move</code>{' '}
-        completes it.
+        The move to class {name} was cancelled, so some data is in other classes. To complete it, repeat{' '}
+        <code>archipelago volume move</code>.
       </Notice>
     );
   const { doneBlocks = 0, totalBlocks = 0, movedBytes = 0, waiting = null } = move.progress ?? {};
+  const done = `${formatCount(doneBlocks)} of ${formatCount(totalBlocks)}`;
   return (
     <Notice tone={waiting === null ? 'info' : 'warning'}>
       <p>
         <strong>Moving to class {name}.</strong>{' '}
-        {totalBlocks > 0 &&
-          `${formatCount(doneBlocks)} of ${formatCount(totalBlocks)} blocks are done, ${formatBytes(movedBytes)} moved. `}
+        {totalBlocks > 0 && `${done} blocks are done, ${formatBytes(movedBytes)} moved. `}
         {waiting === null ? 'I/O continues.' : `The move is waiting: ${plainText(waiting)}.`}
       </p>
       <Meter progress label="Progress of the move" value={doneBlocks} max={totalBlocks || null} />
