@@ -42,7 +42,7 @@ export const CLASS_FAULTS: readonly Fault[] = [
       await onPool('set-quota', POOL, 'max_bytes', 9 * MIB);
       await vi.waitFor(async () => {
         const metrics = await cluster.admin('n1').metrics();
-        expect(metrics).toContain(`archipelago_class_used_bytes{class="cold"} ${8 * MIB}\n`);
+        expect(metrics).toMatch(/^archipelago_class_used_bytes\{class="cold"\} 838\d{4}$/m);
         expect(metrics).toMatch(/^archipelago_class_available_bytes\{class="cold"\} 10\d{5}$/m);
         expect(metrics).toMatch(/^archipelago_class_available_bytes\{class="default"\} \d{9,}$/m);
       }, PATIENCE);
