@@ -20,6 +20,8 @@ const RETRY_MS = 5000;
  * `gateway-generations.ts`).
  */
 const RELEASE_MS = 2000;
+/** How often a store that is running full is checked for its first class. */
+const LIST_CLASSES_MS = 1000;
 /** The most bytes of one upload that the store's statistics can still be missing at its commit. */
 const MAX_UNMEASURED_BYTES = 64 << 20;
 
@@ -38,6 +40,7 @@ export class IndexSpace {
   private readonly options: IndexSpaceOptions;
   private checkpointing: Promise<void> | null = null;
   private retryAtMs = 0;
+  private listAtMs = 0;
   /** The last checkpoint failed: its changes are still in the journal. */
   private isUnfinished = false;
   private isReserving = false;
@@ -108,6 +111,16 @@ export class IndexSpace {
     const limitBytes = store.indexReserve?.journalLimitBytes ?? Number.POSITIVE_INFINITY;
     if (table.recentBytes > limitBytes && clock.nowMs() >= this.retryAtMs) this.checkpointing ??= this.shortenJournal();
     await this.checkpointing;
+    await this.recordGate?.refresh();
+    await this.noticeClasses();
+  }
+
+  /** Until this process reads the list of classes, the gate of the default class admits the records of all. */
+  private async noticeClasses(): Promise<void> {
+    const { store, clock } = this.options;
+    if (store.classes?.isInUse !== false || !this.recordGate?.isScarce || clock.nowMs() < this.listAtMs) return;
+    this.listAtMs = clock.nowMs() + LIST_CLASSES_MS;
+    await store.classes.list();
     await this.recordGate?.refresh();
   }
 

@@ -5,20 +5,22 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { createClassPools } from '../../../chaos/ceph/class-pools.ts';
-import { CLASS_POOLS } from '../../../chaos/ceph/cluster.ts';
+import { CLASS_POOLS, ceph as cephCommand, startManager } from '../../../chaos/ceph/cluster.ts';
 import { requireTools } from '../../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from '../support/ceph.ts';
 import { blocksIn } from '../support/classes.ts';
 import { startCluster } from '../support/cluster.ts';
+import { atTestEnd } from '../support/processes.ts';
 import { s3Account } from '../support/s3.ts';
+import { eventually } from '../support/wait.ts';
 
 const MIB = 1 << 20;
 const { cold } = CLASS_POOLS;
 
-requireTools([...CEPH_TOOLS, 'aws'])('the storage classes of objects', () => {
+requireTools([...CEPH_TOOLS, 'ceph-mgr', 'aws'])('the storage classes of objects', () => {
   it('put uploads, copies and unpacked images into their pools, and keep a class from being removed', async () => {
     const ceph = await sharedCeph();
-    const [cluster] = await Promise.all([startCluster({ nodes: 1 }), createClassPools(ceph, cold)]);
+    const [cluster] = await Promise.all([startCluster({ nodes: 1, store: 'rados' }), createClassPools(ceph, cold)]);
     const { sdk, run } = await s3Account(cluster, 'anna');
     const counts = () =>
       Promise.all([ceph.blocksPool, cold].map(async (pool) => (await blocksIn(cluster, pool)).length));
@@ -58,5 +60,32 @@ requireTools([...CEPH_TOOLS, 'aws'])('the storage classes of objects', () => {
     for (const Key of ['disk.gz', 'shared']) await sdk.deleteObject({ Bucket: 'logs', Key });
     await cluster.json('class', 'rm', 'cold');
     expect(await blocksIn(cluster, cold)).toEqual([]);
+  });
+
+  it('take uploads into a new class while the default one is full', async () => {
+    const ceph = await sharedCeph();
+    const [cluster] = await Promise.all([
+      startCluster({ nodes: 1, store: 'rados' }),
+      createClassPools(ceph, cold),
+      startManager(ceph),
+    ]);
+    const { sdk } = await s3Account(cluster, 'anna');
+    const statusOfPut = (Bucket: string) =>
+      sdk.putObject({ Bucket, Key: 'a', Body: 'data' }).then(
+        () => 200,
+        (error) => error.$metadata.httpStatusCode,
+      );
+    for (const Bucket of ['web', 'logs']) await sdk.createBucket({ Bucket });
+    expect(await statusOfPut('web')).toBe(200);
+    const setQuota = (objects: string) =>
+      cephCommand(ceph.confFile, 'osd', 'pool', 'set-quota', ceph.blocksPool, 'max_objects', objects);
+    atTestEnd(() => setQuota('0'));
+    await setQuota('1');
+    await eventually('the default class is full', async () => (await statusOfPut('web')) === 507);
+
+    await cluster.json('class', 'create', 'cold', '--pool', cold);
+    await cluster.json('objects', 'class', 'object:/anna/logs', 'cold');
+    expect([await statusOfPut('logs'), await statusOfPut('web')]).toEqual([200, 507]);
+    expect(await blocksIn(cluster, cold)).toHaveLength(1);
   });
 });

@@ -207,6 +207,23 @@ it('shows the S3 name of a class, and STANDARD for a class without one', async (
   expect((await s3.headObject(at('logs/c'))).StorageClass).toBeUndefined();
 });
 
+it('reads an object with one operation, in the pool of its class', async () => {
+  const { put, content, table } = await setUp();
+  await put('logs/a');
+  const pools: string[] = [];
+  const defer = (run: () => void, pool?: string) => {
+    if (pool !== undefined) pools.push(pool);
+    setImmediate(run);
+  };
+  const other = await s3World(systemClock, { table, blockStore: openMemoryStore({ hasClasses: true, content, defer }) });
+  // The first read opens the pool.
+  await other.viaSwift({ method: 'GET', path: 'demo/logs/a' });
+  await put('logs/b', undefined, randomBytes(100));
+  expect([...new Set(pools.splice(0))]).toEqual(['ec']);
+  await other.viaSwift({ method: 'GET', path: 'demo/logs/b' });
+  expect(pools).toEqual(['ec']);
+});
+
 it('heals a block with its copy in another class', async () => {
   const { put, blockOf, classOf, blockStore, core } = await setUp();
   await put('bucket/a');
