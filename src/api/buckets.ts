@@ -82,7 +82,7 @@ export const bucketOperations = {
     response: bucketClassView,
   },
   setBucketClass: {
-    route: 'PUT /v1/accounts/:account/bucket-class',
+    route: 'POST /v1/accounts/:account/bucket-class',
     summary: "Set the storage class of a bucket's new objects; existing objects keep theirs; since 0.8.0",
     role: 'admin',
     params,

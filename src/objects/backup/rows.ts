@@ -81,7 +81,7 @@ export interface VersionRow extends ObjectKey {
   readonly disk?: { readonly blockSize: number; readonly root: string | null };
 }
 
-export interface PieceRow extends ObjectKey, Omit<Piece, 'block' | 'sha256' | 'checksums'> {
+export interface PieceRow extends ObjectKey, Omit<Piece, 'block' | 'sha256' | 'checksums' | 'class'> {
   readonly kind: 'piece';
   readonly offset: number;
   /** Pieces with the same id have the same content. Null for zeros, which can have any length in a disk. */

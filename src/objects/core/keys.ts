@@ -72,7 +72,7 @@ export const configurationKey = (kind: string, { account, container }: Omit<Obje
   key('k', kind, account, container);
 
 const hashName = (sha256: string): string => Buffer.from(sha256, 'hex').toString('base64url');
-/** `className` must be absent for the default class. With an empty account, the result is the prefix of all accounts. */
+/** `className` must be absent for the default class. An empty account gives the prefix of all accounts. */
 export const hashKey = (sha256: string, account: string, className?: string): Uint8Array =>
   key('h', className === undefined ? hashName(sha256) : `${hashName(sha256)}.${className}`, account);
 /** Returns the key prefix of the entries for a hash in all accounts and classes. */

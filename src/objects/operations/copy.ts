@@ -200,7 +200,7 @@ function manifestToCopy({ record, large }: StoredObject, { moved }: Transfer): O
   return large?.manifest.record ?? (record && isManifest(record) && moved === undefined ? record : undefined);
 }
 
-/** Returns a source whose pieces the gateway must pass on: each account has its own lists, and each class its blocks. */
+/** Returns a source that the index cannot copy: each account has its own piece lists, and each class its blocks. */
 function recordToAssemble(
   { record }: StoredObject,
   sharesBlocks: boolean,

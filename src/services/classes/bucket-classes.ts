@@ -1,6 +1,6 @@
 /**
- * The default classes of buckets. A removal closes a class and then looks for its buckets, and a change checks the class
- * again after it has stored it. One of two concurrent commands therefore fails.
+ * The default classes of buckets. A removal closes a class and then looks for its buckets, and a change checks the
+ * class again after it has stored it. One of two concurrent commands therefore fails.
  */
 import type { AdminHandlers } from '../../api/handlers.ts';
 import { ArchipelagoError, DEFAULT_CLASS, plural } from '../../base/index.ts';

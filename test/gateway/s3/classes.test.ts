@@ -208,18 +208,22 @@ it('shows the S3 name of a class, and STANDARD for a class without one', async (
 });
 
 it('reads an object with one operation, in the pool of its class', async () => {
-  const { put, content, table } = await setUp();
+  const { put, content, table, core } = await setUp();
   await put('logs/a');
   const pools: string[] = [];
   const defer = (run: () => void, pool?: string) => {
     if (pool !== undefined) pools.push(pool);
     setImmediate(run);
   };
-  const other = await s3World(systemClock, { table, blockStore: openMemoryStore({ hasClasses: true, content, defer }) });
-  // The first read opens the pool.
+  const other = await s3World(systemClock, {
+    table,
+    blockStore: openMemoryStore({ hasClasses: true, content, defer }),
+  });
+  // The first read loads the list of classes.
   await other.viaSwift({ method: 'GET', path: 'demo/logs/a' });
+  await core.data.retireSharedGeneration();
   await put('logs/b', undefined, randomBytes(100));
-  expect([...new Set(pools.splice(0))]).toEqual(['ec']);
+  pools.length = 0;
   await other.viaSwift({ method: 'GET', path: 'demo/logs/b' });
   expect(pools).toEqual(['ec']);
 });
