@@ -23,7 +23,7 @@ Runs the production code in a deterministic simulation with injected faults, and
   --seeds N        run N seeds, starting at --seed (default: 1000, unless --seed, --minutes or --bug is given)
   --seed S         the first seed (default: 1); on its own, run only this seed
   --level L        start at feature level L, from ${FLOOR_LEVEL} on (default: mostly the latest).
-                   Ignored by raft, fleet, the volume and file scenarios, --bases and --record.
+                   Ignored by raft, fleet, classes, the volume and file scenarios, --bases and --record.
   --encrypted      run only the seeds that have an encrypted store: every fifth from ${FIRST_ENCRYPTED_SEED} on
   --minutes M      stop after M minutes
   --threads T      run T seeds in parallel (default: 1, or 2 with --bug)

@@ -5,7 +5,7 @@ import { Violation } from '../../checkers/checker.ts';
 import type { Node } from '../model/cluster/node.ts';
 import { ClassesCluster } from './cluster.ts';
 
-export type Property =
+type Property =
   /** A read returns acknowledged data, and a snapshot never changes. */
   | 'correct-data'
   /** A request fails only with an error that a fault explains. */
