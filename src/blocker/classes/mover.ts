@@ -110,7 +110,7 @@ export class Mover<Of extends Pool = Pool> {
     }
   }
 
-  /** Deletes the source's copy if it equals the target's. If they differ, it deletes the target's, and returns false. */
+  /** Deletes the source's copy if it equals the target's. If they differ, it deletes the target's and returns false. */
   private async dropDuplicate(name: ObjectName, source: Of, sizeBytes: number): Promise<boolean> {
     const { target, stamp } = this;
     const [comparison] = await Promise.all([this.compare(name, source, sizeBytes), this.confirmKept(target)]);

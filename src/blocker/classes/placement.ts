@@ -6,7 +6,7 @@
  *
  * Invariant: a reachable object is complete in at least one pool, and a writable one is in exactly one. A move can pass
  * between two probes of a round, but each of its runs moves an object once, and only `RECENT_RUNS` runs may do so under
- * one revision of the list. An object is therefore missing once more rounds than that have missed it under one revision.
+ * one revision of the list. An object is thus missing once more rounds than that have missed it under one revision.
  */
 import {
   ArchipelagoError,
