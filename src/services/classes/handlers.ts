@@ -9,7 +9,7 @@ import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
 import { type ClassRecord, classOf } from '../../registry/index.ts';
 import { bucketClassHandlers } from './bucket-classes.ts';
-import { type ClassRemovalOptions, removeClass } from './removal.ts';
+import { type ClassRemovalOptions, openInRegistry, removeClass } from './removal.ts';
 
 type ClassOptions = ClassRemovalOptions & { readonly config: NodeConfig };
 
@@ -69,7 +69,7 @@ async function createClass(cluster: ClusterAccess, options: ClassOptions, body: 
   await options.request('checkClassPool', definition);
   const warnings = await checkMembers(cluster, definition);
   await options.request('addClass', definition);
-  await cluster.propose({ type: 'addClass', ...definition });
+  await openInRegistry(cluster, options, definition);
   const view = (await listClasses(cluster, options)).find((each) => each.name === name);
   if (view === undefined) throw new ArchipelagoError('conflict', `the class '${name}' was removed during its creation`);
   return { ...view, created: existing === undefined, warnings };

@@ -7,7 +7,7 @@
 
 import type { Output } from '../../api/admin.ts';
 import { ArchipelagoError, DEFAULT_CLASS, pause, plural } from '../../base/index.ts';
-import { unknownClass } from '../../blocker/index.ts';
+import { type ClassDefinition, unknownClass } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import type { IndexCaller } from '../../objects/control-process.ts';
@@ -80,10 +80,26 @@ async function dropFromStore(cluster: ClusterAccess, options: ClassRemovalOption
   } catch (error) {
     await request('reopenClass', { name });
     const { isClosed: _, ...record } = cluster.registry.classes.get(name) ?? { isClosed: true };
-    if ('pool' in record) await cluster.propose({ type: 'addClass', ...record });
+    if ('pool' in record) await openInRegistry(cluster, options, record);
     throw error;
   }
   await request('removeClass', { name, closedAt });
+}
+
+/**
+ * Opens a class that the store has opened. If a removal has closed it there since, it closes the class again and
+ * rejects, because volumes of that class could not write.
+ */
+export async function openInRegistry(cluster: ClusterAccess, options: ClassRemovalOptions, added: ClassDefinition) {
+  const { name } = added;
+  await cluster.propose({ type: 'addClass', ...added });
+  const entry = (await options.request('storeClasses', {}))?.find((each) => each.name === name);
+  if (entry?.pool === added.pool && entry.closedAt === undefined) return;
+  await cluster.propose({ type: 'closeClass', name });
+  if (entry === undefined) await cluster.propose({ type: 'removeClass', name });
+  throw new ArchipelagoError('conflict', `another command is removing the class '${name}'`, {
+    hint: 'see `archipelago class ls`, and repeat the command if necessary',
+  });
 }
 
 /** A lost pool counts as empty only if the operator accepts that. It may merely have been renamed. */
