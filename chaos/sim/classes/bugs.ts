@@ -12,7 +12,7 @@ export const BUGS: readonly ModelBug[] = [
   {
     name: 'move-without-a-stamp',
     mistake: 'all runs of moves have one stamp, so a paused run deletes the copy that a later run has left',
-    seed: 3,
+    seed: 5,
     caughtBy: 'no-object-lost',
     plant: () =>
       replace(Mover.prototype, Mover.prototype.move, function (move, ...parameters) {
@@ -36,7 +36,7 @@ export const BUGS: readonly ModelBug[] = [
   {
     name: 'move-without-a-snapshot',
     mistake: 'a move takes its objects from a listing, and so includes those that the owner still writes',
-    seed: 7,
+    seed: 2,
     caughtBy: 'correct-data',
     plant: () =>
       replace(Transfer.prototype, Transfer.prototype['names'], async function* () {
@@ -48,7 +48,7 @@ export const BUGS: readonly ModelBug[] = [
   {
     name: 'healing-of-one-copy',
     mistake: 'a healing restores only the first copy that it finds',
-    seed: 5,
+    seed: 2,
     caughtBy: 'healed-in-every-copy',
     plant: () =>
       replace(memoryStore, memoryStore.restoreBlock, async function (_, name, bytes) {
