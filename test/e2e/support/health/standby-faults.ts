@@ -2,7 +2,7 @@
 import { renameSync } from 'node:fs';
 import { expect } from 'vitest';
 import { createClassPools } from '../../../../chaos/ceph/class-pools.ts';
-import { CLASS_POOLS } from '../../../../chaos/ceph/cluster.ts';
+import { CLASS_POOLS, startManager } from '../../../../chaos/ceph/cluster.ts';
 import { previousLauncher } from '../../../../chaos/process/released.ts';
 import { REPLACED_LABEL } from '../../../../src/base/index.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
@@ -29,7 +29,8 @@ export const MISSING_CLASS: Fault = {
   findings: { 'standby-class-missing': 'warning' },
   async cause(cluster) {
     const [primary, target] = [await startCluster({ store: 'rados', nodes: 1 }), `${temporaryDirectory()}/target`];
-    await createClassPools(await sharedCeph(), CLASS_POOLS.spare);
+    const ceph = await sharedCeph();
+    await Promise.all([startManager(ceph), createClassPools(ceph, CLASS_POOLS.spare)]);
     const addClass = (site: Cluster) => site.json('class', 'create', 'far', '--pool', CLASS_POOLS.spare);
     await addClass(primary);
     await primary.json('volume', 'create', 'db', '--size', '1M', '--label', `site=${MIRROR}`, '--class', 'far');
