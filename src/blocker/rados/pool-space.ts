@@ -1,6 +1,6 @@
 /**
- * Free space of the maps pool and the pool of a class, from Ceph's monitors. Statistics reach them through the manager, some seconds late. The
- * `full` flag needs no manager.
+ * Free space of the maps pool and the pool of a class, from Ceph's monitors. Statistics reach them through the
+ * manager, some seconds late. The `full` flag needs no manager.
  *
  * A quota applies to the logical size of objects, holes included. Only `osd pool get-quota` reports that size; `df`
  * reports what is stored.

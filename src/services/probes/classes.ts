@@ -54,6 +54,7 @@ export class ClassWatch {
 
   private async measureClasses(): Promise<StoreReport> {
     const { store, listings, clock } = this;
+    // A read that is late leaves the previous list in place.
     await withTimeout(listings.inFlight ?? listings.run(), LIST_WAIT_MS, clock).catch(() => undefined);
     const { names } = this;
     const [first, ...others] = await Promise.all([

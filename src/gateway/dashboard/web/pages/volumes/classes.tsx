@@ -1,11 +1,15 @@
 /** The storage class of a volume, and the progress of its move. */
+import { computed } from '@preact/signals';
 import type { VolumeView } from '../../../../../api/admin.ts';
 import { DEFAULT_CLASS } from '../../../../../base/classes.ts';
 import { formatBytes, formatCount, plainText } from '../../../../web/format.ts';
 import { cluster } from '../../stream.ts';
 import { Field, Meter, Notice } from '../../ui.ts';
 
-export const hasClasses = () => cluster.value?.store.classes !== undefined;
+/** A page that reads it renders again when the first class appears, and not for each status. */
+const isInUse = computed(() => cluster.value?.store.classes !== undefined);
+
+export const hasClasses = () => isInUse.value;
 
 export function describeClass({ class: name = DEFAULT_CLASS, move }: Pick<VolumeView, 'class' | 'move'>): string {
   return move?.state === 'running' ? `${name} (moving)` : name;

@@ -4,6 +4,7 @@ import { setTimer } from '../../../../web/clock.ts';
 import { api } from '../../api.ts';
 import { useResource } from '../../resource.ts';
 import type { EventView } from '../../views.ts';
+import { hasClasses } from './classes.tsx';
 import type { Filters } from './filters.tsx';
 
 export const PAGE_ROWS = 100;
@@ -24,11 +25,11 @@ const FIELDS = [
   'createdAt',
   'children',
   'coverage',
-  'class',
-  'move',
 ] as const;
+/** A node of version 0.7.0 refuses these. */
+const CLASS_FIELDS = ['class', 'move'] as const;
 
-export type Row = Pick<VolumeRow, (typeof FIELDS)[number]>;
+export type Row = Pick<VolumeRow, (typeof FIELDS | typeof CLASS_FIELDS)[number]>;
 export type Statistics = ReadonlyMap<string, Pick<VolumeRow, 'clients' | 'allocatedBytes' | 'unresponsiveNodes'>>;
 
 export interface Position {
@@ -48,12 +49,13 @@ const changesVolumes = ({ type }: EventView) => /^(volume|node|schedule|gc\.resu
 
 export function useListing(filters: Filters, position: Position) {
   const options = { refreshOn: changesVolumes, everyMs: ROWS_EVERY_MS, keepPrevious: true };
-  const inputs = [JSON.stringify([filters, position])];
+  const inputs = [JSON.stringify([filters, position]), hasClasses()];
   return useResource((signal) => fetchListing(filters, position, signal), inputs, options);
 }
 
 async function fetchListing(filters: Filters, position: Position, signal: AbortSignal): Promise<Listing> {
-  const query = { ...filters, ...position, limit: PAGE_ROWS, fields: FIELDS.join() };
+  const fields = [...FIELDS, ...(hasClasses() ? CLASS_FIELDS : [])].join();
+  const query = { ...filters, ...position, limit: PAGE_ROWS, fields };
   const [rows, { total }] = await Promise.all([
     api('listVolumes', { query }, signal),
     api('countVolumes', { query: filters }, signal),
