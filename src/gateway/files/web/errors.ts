@@ -13,6 +13,7 @@ const REFUSALS = new Map([
   ['container-name', 'The bucket name is too long'],
   ['lock-needs-versioning', 'A bucket with object lock must keep versioning enabled'],
   ['lock-on-manifest', 'The bucket locks new objects, but cannot lock segments. Upload the object whole'],
+  ['no-class', 'The storage class of the bucket has been removed. Ask the operator to set another one'],
   ['no-container', 'The bucket does not exist'],
   ['no-lock', 'The bucket does not have object lock'],
   ['no-object', 'The file does not exist'],
