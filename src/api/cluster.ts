@@ -36,7 +36,7 @@ const nodeView = (z: Zod) =>
     probes: nodeProbes(z).exactOptional().describe('absent while the node is down'),
   });
 
-export type QuotaView = Infer<typeof quotaView>;
+export type PoolQuotaView = Infer<typeof quotaView>;
 const quotaView = (z: Zod) =>
   z.object({
     pool: z.string(),

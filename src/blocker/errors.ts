@@ -17,7 +17,7 @@ export function refuse(waiter: StoreWaiter, error: ArchipelagoError): false {
 
 /** Returns true if a read of other bytes of the same object may succeed, as next to a bad sector. */
 export function mayBeBadSector(error: unknown): boolean {
-  return error instanceof ArchipelagoError && error.code === 'io-error';
+  return error instanceof ArchipelagoError && error.code === 'io-error' && error.reason !== 'pool-lost';
 }
 
 export function hex8(value: number): string {

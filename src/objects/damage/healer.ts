@@ -25,8 +25,10 @@ export interface HealerOptions {
   readonly log?: Log;
 }
 
-/** Whether damage can cause this error of a read. */
+/** Whether damage can cause this error of a read. A pool that is gone may only have been renamed. */
 export function isDamageError(error: unknown): error is ArchipelagoError {
+  for (let cause = error; cause instanceof ArchipelagoError; cause = cause.cause)
+    if (cause.reason === 'pool-lost') return false;
   return error instanceof ArchipelagoError && ['corrupt', 'not-found', 'io-error'].includes(error.code);
 }
 

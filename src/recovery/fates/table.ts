@@ -66,7 +66,7 @@ export const FATES = {
       // The lost history may have reversed it.
       move: ['drop', 'ignore', 'omit', {
         ...same('id', 'state', 'inherited', 'bytesPerSecond', 'startedAt', 'finishedAt', 'snapshotId', 'run'),
-        progress: same('doneBlocks', 'totalBlocks', 'movedBytes', 'waiting'),
+        progress: same('doneBlocks', 'totalBlocks', 'movedBytes', 'waiting', 'waitingSince'),
         report: {
           ...same('movedBlocks', 'movedBytes', 'damagedBlocks', 'clones'),
           staying: same('class', 'blocks', 'bytes'),

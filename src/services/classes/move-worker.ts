@@ -123,7 +123,7 @@ export class MoveWorker implements LeaderWorker {
         return viewOf(await this.attempt(active, job));
       } catch (cause) {
         const error = ArchipelagoError.from(cause, 'moving a volume');
-        if (signal.aborted || active.run?.ended.signal.aborted) continue;
+        if (signal.aborted || (active.run?.ended.signal.aborted && error.code !== 'no-space')) continue;
         cluster.log.warn({ volume: active.id, error: error.message }, 'a move has failed, and will be repeated');
         const waiting = abbreviate(error.message, MAX_MESSAGE_LENGTH);
         await this.record(active, job, { ...(this.moveOf(active)?.progress ?? NO_PROGRESS), waiting });
@@ -160,7 +160,9 @@ export class MoveWorker implements LeaderWorker {
     await cluster.barrier();
     const record = registry.byId(id);
     if (record?.move?.run !== run) throw new ArchipelagoError('conflict', 'the move has started again');
-    active.run = { id: run, ended: new AbortController() };
+    const ended = new AbortController();
+    active.run = { id: run, ended };
+    let totalBlocks = 0;
     let isRecording = false;
     const recordLatest = async (progress: MoveProgress) => {
       isRecording = true;
@@ -168,15 +170,21 @@ export class MoveWorker implements LeaderWorker {
       isRecording = false;
     };
     const handlers = {
-      moved(progress: MoveProgress) {
+      moved: (progress: MoveProgress) => {
+        ({ totalBlocks } = progress);
+        // A queued move may be the one that frees the space.
+        if (progress.waiting !== null && this.active.size > MOVES_AT_ONCE)
+          ended.abort(new ArchipelagoError('no-space', progress.waiting));
         if (!isRecording) void recordLatest(progress);
         return registry.nodes().some(({ name }) => registry.volumesWithClientsAt(name).length > 0);
       },
       exists: (snapshot: { id: VolumeId }) => cluster.barrier().then(() => registry.recordById(snapshot.id) !== null),
     };
-    const signal = AbortSignal.any([job.signal, active.run.ended.signal]);
+    const signal = AbortSignal.any([job.signal, ended.signal]);
     const plan = planMove(registry, record, run);
     const result = await runJob(MOVE_JOB, { config, plan }, { ...STORE_WATCHDOG, handlers, clock, signal });
+    const done = Math.max(totalBlocks, result.movedBlocks);
+    job.progress = { done, total: done, unit: 'blocks' };
     return this.end(active, { run, report: { ...result, clones: countClones(registry, plan) } });
   }
 

@@ -6,12 +6,12 @@
  */
 
 import type { Output } from '../../api/admin.ts';
-import { ArchipelagoError, DEFAULT_CLASS, pause, plural } from '../../base/index.ts';
+import { ArchipelagoError, DEFAULT_CLASS, pause, plural, shortList } from '../../base/index.ts';
 import { type ClassDefinition, unknownClass } from '../../blocker/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { DataMethods } from '../../cluster/protocol.ts';
 import type { IndexCaller } from '../../objects/control-process.ts';
-import { refuseUsedClass } from '../../registry/index.ts';
+import { type Registry, refuseUsedClass } from '../../registry/index.ts';
 import type { Caller } from '../../rpc/index.ts';
 import { refuseAbandoned } from '../volumes/volume-change.ts';
 import { refuseBucketClass } from './bucket-classes.ts';
@@ -59,7 +59,7 @@ export async function removeClass(
   // The class stays open during the long part, so an interruption there changes nothing.
   if (entry !== undefined && (await count(options, removal)) > 0) {
     await collectGarbage(cluster, options, signal);
-    refuseData(name, await count(options, removal));
+    refuseData(registry, name, await count(options, removal));
   }
   refuseAbandoned(signal);
   await cluster.propose({ type: 'closeClass', name });
@@ -76,7 +76,7 @@ async function dropFromStore(cluster: ClusterAccess, options: ClassRemovalOption
     // A concurrent command may have opened the class in the registry, before the store has closed it.
     await cluster.propose({ type: 'closeClass', name });
     await refuseBucketClass(cluster, options.files, name);
-    refuseData(name, await count(options, removal));
+    refuseData(cluster.registry, name, await count(options, removal));
   } catch (error) {
     await request('reopenClass', { name });
     const { isClosed: _, ...record } = cluster.registry.classes.get(name) ?? { isClosed: true };
@@ -123,13 +123,17 @@ async function collectGarbage(
   if (error) throw ArchipelagoError.fromBody({ ...error, message: `garbage collection has failed: ${error.message}` });
 }
 
-function refuseData(name: string, objects: number): void {
+function refuseData(registry: Registry, name: string, objects: number): void {
   if (objects === 0) return;
   const amount = `${objects === MAX_COUNTED ? 'at least ' : ''}${plural(objects, 'block')}`;
-  throw new ArchipelagoError('in-use', `the class '${name}' still has ${amount} of data, so its pool must stay`, {
+  const users = Array.from(registry.records())
+    .filter(({ move }) => move && (move.report?.staying.some((each) => each.class === name) ?? true))
+    .map(({ name, trashed }) => (trashed ? `'${trashed.name}' (in the trash)` : `'${name}'`));
+  const moved = users.length === 0 ? '' : `; the moves of ${shortList(users)} are unfinished, or have left data behind`;
+  throw new ArchipelagoError('in-use', `the class '${name}' still has ${amount} of data, so its pool must stay${moved}`, {
     hint:
-      'clones and their snapshots, also in the trash, may have inherited it: run `archipelago volume move` with ' +
-      '--inherited; stored objects, with their versions and their trash, must be deleted or copied to another class',
+      'run `archipelago volume move --inherited` for the clones of its former volumes, and for the snapshots of ' +
+      'removed ones; stored objects, with their versions and their trash, must be deleted or copied to another class',
   });
 }
 

@@ -1,5 +1,5 @@
 /** Describes a shortage of space, in the store or in one storage class. */
-import type { QuotaView } from '../../cluster.ts';
+import type { PoolQuotaView } from '../../cluster.ts';
 import { isStoreScarce } from '../health.ts';
 
 /** Below this fraction of free space, the object gateway may already refuse uploads. */
@@ -30,7 +30,7 @@ export function describeScarcity(
  * Describes the fullest quota that is running out, if any. Holes can grow by their own size with the first writes after
  * a snapshot, so they bring the warning forward. `owner` follows the name of the pool.
  */
-export function describeQuotas(quotas: readonly QuotaView[], owner = ''): Required<Scarcity> | null {
+export function describeQuotas(quotas: readonly PoolQuotaView[], owner = ''): Required<Scarcity> | null {
   const [fullest] = quotas
     .filter(
       ({ limit, used, holeBytes }) =>
