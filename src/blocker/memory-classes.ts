@@ -1,7 +1,7 @@
-/** Storage classes in the memory driver. Each store has its own `Placement`, as each process has on RADOS. */
+/** Storage classes in the memory driver. Each store has its own `ClassPlacement`, as each process has on RADOS. */
 import { ArchipelagoError, type Clock, DEFAULT_CLASS } from '../base/index.ts';
 import { type ClassDefinition, type ClassList, withClass } from './classes/class-list.ts';
-import { Placement } from './classes/placement.ts';
+import { ClassPlacement } from './classes/placement.ts';
 import { type Pool, type PoolDriver, poolLost } from './classes/pool.ts';
 import { PooledClasses } from './classes/pooled-classes.ts';
 import type { StoreClasses } from './classes/store-classes.ts';
@@ -18,7 +18,7 @@ interface ClassesHost {
 
 export class MemoryClasses extends PooledClasses<MemoryClassPool> implements StoreClasses, PoolDriver<MemoryClassPool> {
   readonly defaultPool: MemoryClassPool;
-  readonly placement: Placement<MemoryClassPool>;
+  readonly placement: ClassPlacement<MemoryClassPool>;
   /** Only block objects take space. */
   readonly recordGate = undefined;
   private readonly host: ClassesHost;
@@ -31,7 +31,7 @@ export class MemoryClasses extends PooledClasses<MemoryClassPool> implements Sto
     this.clock = clock;
     this.defaultPool = new MemoryClassPool(host, DEFAULT_CLASS, host.content.defaultPool);
     this.defaultPool.isOpen = host.content.classList === null;
-    this.placement = new Placement(this);
+    this.placement = new ClassPlacement(this);
     if (host.content.classList !== null) this.placement.expectClasses();
   }
 

@@ -1,9 +1,9 @@
 /** Planted bugs of the classes scenario. Each omits one rule of a move. */
 import { Mover } from '../../../src/blocker/classes/mover.ts';
-import { Placement } from '../../../src/blocker/classes/placement.ts';
+import { ClassPlacement } from '../../../src/blocker/classes/placement.ts';
 import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import type { MemoryClasses } from '../../../src/blocker/memory-classes.ts';
-import { Transfer } from '../../../src/services/classes/transfer.ts';
+import { MoveTransfer } from '../../../src/services/classes/transfer.ts';
 import { type ModelBug, replace } from '../model/planting.ts';
 
 const memoryStore: BlockStore = Object.getPrototypeOf(openMemoryStore());
@@ -26,7 +26,7 @@ export const BUGS: readonly ModelBug[] = [
     seed: 2,
     caughtBy: 'found-if-present',
     plant: () =>
-      replace(Placement.prototype, Placement.prototype.find, async function (_, name) {
+      replace(ClassPlacement.prototype, ClassPlacement.prototype.find, async function (_, name) {
         await this.refresh();
         const found = await this['probeAll'](name);
         if (found instanceof Error) throw found;
@@ -39,7 +39,7 @@ export const BUGS: readonly ModelBug[] = [
     seed: 2,
     caughtBy: 'correct-data',
     plant: () =>
-      replace(Transfer.prototype, Transfer.prototype['names'], async function* () {
+      replace(MoveTransfer.prototype, MoveTransfer.prototype['names'], async function* () {
         const snapshot = this['plan'].snapshots[0]!.id;
         for await (const names of (this['options'].store as BlockStore).list('object', () => true))
           for (const name of names) yield { ...name, snapshot };

@@ -80,6 +80,7 @@ export class Run {
       const result = await Promise.race([outcome, this.sleep(DEATH_POLL_MS).then(() => waiting)]);
       if (result !== waiting && !isDead()) return result as Result | ArchipelagoError;
     }
+    // The request of a dead node has no effect on the run.
     outcome.catch(() => undefined);
     return new ArchipelagoError('unavailable', `node ${node.name} has died`);
   }

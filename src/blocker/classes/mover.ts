@@ -11,7 +11,7 @@
 import { ArchipelagoError, BufferPool, type Generation, Semaphore } from '../../base/index.ts';
 import { dataRanges } from '../ranges.ts';
 import type { ObjectName } from '../store.ts';
-import { type Copy, type Placement, RECENT_RUNS } from './placement.ts';
+import { type ClassPlacement, type Copy, RECENT_RUNS } from './placement.ts';
 import type { Pool } from './pool.ts';
 
 const FIRST_STAMP = 2 ** 52;
@@ -33,7 +33,7 @@ const isOvertaken = (error: unknown) => error instanceof ArchipelagoError && err
 export class Mover<Of extends Pool = Pool> {
   /** While it is set, fewer bytes are in flight, because the requests of guests queue behind them in the OSDs. */
   isYielding = false;
-  private readonly placement: Placement<Of>;
+  private readonly placement: ClassPlacement<Of>;
   private readonly target: Of;
   private readonly yieldingFactor: number;
   private readonly stamp: number;
@@ -45,7 +45,7 @@ export class Mover<Of extends Pool = Pool> {
   private announcing: Promise<void> | null = null;
 
   /** `run` must be a generation that was allocated for this run. */
-  constructor(placement: Placement<Of>, target: Of, run: Generation, revision: number, yieldingBytes = MAX_BYTES) {
+  constructor(placement: ClassPlacement<Of>, target: Of, run: Generation, revision: number, yieldingBytes = MAX_BYTES) {
     this.yieldingFactor = Math.max(1, MAX_BYTES / yieldingBytes);
     this.placement = placement;
     this.target = target;
@@ -166,7 +166,7 @@ export class Mover<Of extends Pool = Pool> {
 
 /** Returns a mover for one run. The new revision makes the searches in flight continue; see `placement.ts`. */
 export async function beginRun<Of extends Pool>(
-  placement: Placement<Of>,
+  placement: ClassPlacement<Of>,
   className: string,
   run: Generation,
   yieldingBytes?: number,
@@ -176,7 +176,7 @@ export async function beginRun<Of extends Pool>(
 }
 
 /** Resolves to the new revision. It also ends a run: all processes then drop their hints. */
-export async function announceMove<Of extends Pool>(placement: Placement<Of>): Promise<number> {
+export async function announceMove<Of extends Pool>(placement: ClassPlacement<Of>): Promise<number> {
   await placement.refresh();
   return (placement.hasClasses ? await placement.change(({ classes }) => classes) : placement.list).revision;
 }

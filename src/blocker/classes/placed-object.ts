@@ -1,7 +1,7 @@
 /** Handles of block objects that follow an object into whichever pool has it. */
 import { ArchipelagoError, assert, DEFAULT_CLASS, type Generation } from '../../base/index.ts';
 import type { ClassOf, ObjectName, ObjectRange, StoreWaiter, WritableBlockObject } from '../store.ts';
-import { isMiss, type Placement } from './placement.ts';
+import { type ClassPlacement, isMiss } from './placement.ts';
 import type { Pool } from './pool.ts';
 
 /** Returns the driver's handle in an open pool. It must hold no resources. */
@@ -10,14 +10,14 @@ type Start = (object: WritableBlockObject, waiter: StoreWaiter) => boolean;
 
 /** The handles of one owner or reader. */
 export class PlacedObjects<Of extends Pool> {
-  readonly placement: Placement<Of>;
+  readonly placement: ClassPlacement<Of>;
   readonly handleIn: HandleIn<Of>;
   /** Null for a reader that serves no volume. */
   readonly classOf: ClassOf | null;
   /** The pool of the generation that last created an object. */
   private naming: { readonly generation: Generation; readonly opening: Promise<Of>; pool: Of | null } | null = null;
 
-  constructor(placement: Placement<Of>, classOf: ClassOf | null, handleIn: HandleIn<Of>) {
+  constructor(placement: ClassPlacement<Of>, classOf: ClassOf | null, handleIn: HandleIn<Of>) {
     this.placement = placement;
     this.classOf = classOf;
     this.handleIn = handleIn;

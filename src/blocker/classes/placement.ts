@@ -40,7 +40,7 @@ interface KnownPool<Of extends Pool> {
   readonly probes: Semaphore;
 }
 
-export class Placement<Of extends Pool> {
+export class ClassPlacement<Of extends Pool> {
   /** The list as it was last read. */
   list = NO_CLASSES;
   /** True once the store is known to have had a class. Until then, only a miss or an unknown class reads the list. */

@@ -3,11 +3,11 @@ import type { Generation } from '../../base/index.ts';
 import type { ObjectName } from '../store.ts';
 import { type ClassEntry, withClosed, withoutClass, withReopened } from './class-list.ts';
 import { announceMove, beginRun, type Mover } from './mover.ts';
-import type { Placement } from './placement.ts';
+import type { ClassPlacement } from './placement.ts';
 import { type Pool, unlessLost } from './pool.ts';
 
 export abstract class PooledClasses<Of extends Pool> {
-  abstract readonly placement: Placement<Of>;
+  abstract readonly placement: ClassPlacement<Of>;
 
   /** Frees the pool of a removed class for another class. */
   protected abstract releasePool(pool: Of): Promise<void>;

@@ -1,7 +1,7 @@
 /** Heals a block object that a move may be copying. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ObjectName } from '../store.ts';
-import type { Copy, Placement } from './placement.ts';
+import type { ClassPlacement, Copy } from './placement.ts';
 import type { Pool } from './pool.ts';
 
 /** A pass is repeated if a move has changed the copies meanwhile. */
@@ -12,7 +12,11 @@ const MAX_PASSES = 16;
  * of a damaged source. A move compares both copies after it has created the second, so it either notices the healing,
  * or its copy is found here.
  */
-export async function restoreCopies<Of extends Pool>(placement: Placement<Of>, name: ObjectName, bytes: Uint8Array) {
+export async function restoreCopies<Of extends Pool>(
+  placement: ClassPlacement<Of>,
+  name: ObjectName,
+  bytes: Uint8Array,
+) {
   await placement.refresh();
   if (!placement.hasClasses) {
     await placement.defaultPool.restore(name, bytes);
@@ -25,7 +29,7 @@ export async function restoreCopies<Of extends Pool>(placement: Placement<Of>, n
   }
 }
 
-async function restoreEach<Of extends Pool>(placement: Placement<Of>, name: ObjectName, bytes: Uint8Array) {
+async function restoreEach<Of extends Pool>(placement: ClassPlacement<Of>, name: ObjectName, bytes: Uint8Array) {
   for (let pass = 0; pass < MAX_PASSES; pass++) {
     const copies = await placement.findAll(name);
     if (copies.length === 0 && pass === 0) return recreate(placement, name, bytes);
@@ -51,7 +55,7 @@ async function inspect<Of extends Pool>({ pool, sizeBytes }: Copy<Of>, name: Obj
 }
 
 /** A missing object returns to the class of its generation, if that is known and usable. */
-async function recreate<Of extends Pool>(placement: Placement<Of>, name: ObjectName, bytes: Uint8Array) {
+async function recreate<Of extends Pool>(placement: ClassPlacement<Of>, name: ObjectName, bytes: Uint8Array) {
   const { defaultPool } = placement;
   const className = (placement.guess(name.generation, null) ?? defaultPool).className;
   const pool = await placement.poolForNew(className).catch(() => defaultPool);

@@ -8,7 +8,7 @@ import {
   encodeClassList,
   withClass,
 } from '../classes/class-list.ts';
-import { Placement } from '../classes/placement.ts';
+import { ClassPlacement } from '../classes/placement.ts';
 import type { PoolDriver } from '../classes/pool.ts';
 import { PooledClasses } from '../classes/pooled-classes.ts';
 import type { StoreClasses } from '../classes/store-classes.ts';
@@ -40,7 +40,7 @@ type Options = RadosConnection & { readonly clock: Clock };
 
 export class RadosClasses extends PooledClasses<ClassPool> implements StoreClasses, PoolDriver<ClassPool> {
   readonly defaultPool: ClassPool;
-  readonly placement: Placement<ClassPool>;
+  readonly placement: ClassPlacement<ClassPool>;
   private readonly client: RadosClient;
   private readonly superblocks: Superblocks;
   private readonly options: Options;
@@ -60,7 +60,7 @@ export class RadosClasses extends PooledClasses<ClassPool> implements StoreClass
     const identity = { className: DEFAULT_CLASS, name: options.blocksPool, number: BLOCKS_POOL };
     this.defaultPool = new ClassPool(client, superblocks, identity);
     this.defaultPool.isOpen = !superblocks.hasClasses;
-    this.placement = new Placement(this, () => {
+    this.placement = new ClassPlacement(this, () => {
       client.separateBlocksPool();
       this.refreshLater();
     });

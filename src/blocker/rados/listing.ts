@@ -1,7 +1,7 @@
 /** Lists and removes objects in the pools, for GC. librados lists a pool in hash order, so names are unordered. */
 import type { Generation, VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
-import type { Placement } from '../classes/placement.ts';
+import type { ClassPlacement } from '../classes/placement.ts';
 import { unlessLost } from '../classes/pool.ts';
 import type { ListingCursor, ObjectName, RemovalResult } from '../store.ts';
 import { MAPS_POOL } from './binding.ts';
@@ -35,12 +35,11 @@ export function listPages(client: RadosClient, wanted: (generation: Generation) 
 /** Lists one class after the other. The cursor has the id of a class above the position in its pool. */
 export async function* listBlocks(
   client: RadosClient,
-  placement: Placement<ClassPool>,
+  placement: ClassPlacement<ClassPool>,
   wanted: (generation: Generation) => boolean,
   cursor: ListingCursor = { position: 0 },
 ): AsyncGenerator<readonly ObjectName[]> {
-  // Nothing else makes the process of GC notice the first class.
-  await placement.refresh();
+  if (placement.hasClasses) await placement.refresh();
   const { pools, list } = placement;
   for (const [place, pool] of pools.entries()) {
     const first = (list.classes[place - 1]?.id ?? 0) * POSITIONS;

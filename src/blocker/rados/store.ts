@@ -14,7 +14,7 @@ import {
 } from '../../base/index.ts';
 import type { BackupParts } from '../backup-parts.ts';
 import { PlacedObjects } from '../classes/placed-object.ts';
-import type { Placement } from '../classes/placement.ts';
+import type { ClassPlacement } from '../classes/placement.ts';
 import { restoreCopies } from '../classes/restore.ts';
 import type { DiskCache } from '../disk-cache/cache.ts';
 import type { UserKey } from '../encryption/unlock.ts';
@@ -99,7 +99,7 @@ class RadosStore implements NodeStore {
   readonly meter: SpaceMeter;
   readonly diskCache: DiskCache | undefined;
   readonly classes: RadosClasses;
-  private readonly placement: Placement<ClassPool>;
+  private readonly placement: ClassPlacement<ClassPool>;
   private readonly kinds: Record<CollectedKind, KindOf>;
   private readonly mapsPool: string;
   private readonly client: RadosClient;

@@ -7,7 +7,7 @@
  */
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
 import { PlacedObjects } from '../classes/placed-object.ts';
-import type { Placement } from '../classes/placement.ts';
+import type { ClassPlacement } from '../classes/placement.ts';
 import type { OwnerCache } from '../disk-cache/cache.ts';
 import { refuse, storeClosed, volumeText } from '../errors.ts';
 import type {
@@ -46,7 +46,7 @@ const FUTURE_GENERATION = Number.MAX_SAFE_INTEGER as Generation;
 
 /** How an owner reaches its block objects. */
 export interface OwnerObjects {
-  readonly placement: Placement<ClassPool>;
+  readonly placement: ClassPlacement<ClassPool>;
   readonly classOf: ClassOf;
   readonly cache: OwnerCache | null;
 }

@@ -2,7 +2,7 @@
 import { jobServer } from '../../daemon/job/serve.ts';
 import type { MoveProgress } from '../../registry/index.ts';
 import { MOVE_JOB, NO_PROGRESS } from './methods.ts';
-import { Transfer } from './transfer.ts';
+import { MoveTransfer } from './transfer.ts';
 
 const REPORT_MS = 250;
 
@@ -17,7 +17,7 @@ export const serveMove = jobServer(MOVE_JOB, async ({ config, plan }, job) => {
     hasGuests = await job.request('moved', progress);
   };
   await report(NO_PROGRESS);
-  return new Transfer(plan, {
+  return new MoveTransfer(plan, {
     store,
     clock,
     exists: (id) => job.request('exists', { id }),

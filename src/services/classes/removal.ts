@@ -2,7 +2,7 @@
  * Removes a storage class.
  *
  * Invariant: the store drops a class only if its pool was empty while the class was closed in both the registry and the
- * store. No volume can then write to it, and an upload or a move that does so fails; see `Placement.confirmOpen`.
+ * store. No volume can then write to it, and an upload or a move that does so fails; see `ClassPlacement.confirmOpen`.
  */
 
 import type { Output } from '../../api/admin.ts';
@@ -130,11 +130,15 @@ function refuseData(registry: Registry, name: string, objects: number): void {
     .filter(({ move }) => move && (move.report?.staying.some((each) => each.class === name) ?? true))
     .map(({ name, trashed }) => (trashed ? `'${trashed.name}' (in the trash)` : `'${name}'`));
   const moved = users.length === 0 ? '' : `; the moves of ${shortList(users)} are unfinished, or have left data behind`;
-  throw new ArchipelagoError('in-use', `the class '${name}' still has ${amount} of data, so its pool must stay${moved}`, {
-    hint:
-      'run `archipelago volume move --inherited` for the clones of its former volumes, and for the snapshots of ' +
-      'removed ones; stored objects, with their versions and their trash, must be deleted or copied to another class',
-  });
+  throw new ArchipelagoError(
+    'in-use',
+    `the class '${name}' still has ${amount} of data, so its pool must stay${moved}`,
+    {
+      hint:
+        'run `archipelago volume move --inherited` for the clones of its former volumes, and for the snapshots of ' +
+        'removed ones; stored objects, with their versions and their trash, must be deleted or copied to another class',
+    },
+  );
 }
 
 function notListed(name: string): ArchipelagoError {

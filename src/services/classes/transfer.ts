@@ -51,7 +51,7 @@ interface Named extends ObjectName {
   readonly snapshot: VolumeId;
 }
 
-export class Transfer {
+export class MoveTransfer {
   private readonly plan: MovePlan;
   private readonly options: TransferOptions;
   private readonly limiter: RateLimiter | null;

@@ -39,7 +39,10 @@ export class GcRuns {
     if (this.current) throw new ArchipelagoError('in-use', 'a GC cycle is already running on this node');
     const cycle = this.createCycle(begun, this.options.records);
     this.current = cycle;
-    const result = await this.report(cycle, this.withClasses(begun, () => cycle.run()));
+    const result = await this.report(
+      cycle,
+      this.withClasses(begun, () => cycle.run()),
+    );
     this.current = null;
     return result;
   }

@@ -60,7 +60,9 @@ requireTools([...CEPH_TOOLS, 'nbdcopy'])('storage classes', () => {
     const node = new NewNode(cluster, 'n9');
     node.prepare('n1');
     renameSync(join(cluster.directory, 'n1/raft'), join(cluster.directory, 'lost'));
-    expect((await cluster.cli(['cluster', 'restore', '--config', node.config])).value).toMatchObject({ source: 'store' });
+    expect((await cluster.cli(['cluster', 'restore', '--config', node.config])).value).toMatchObject({
+      source: 'store',
+    });
     await node.start();
     const { warnings, doubtful } = await node.json<AdoptionView>('gc', 'adopt');
     expect(doubtful).toEqual([]);

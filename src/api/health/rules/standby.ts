@@ -60,7 +60,8 @@ function checkClasses(missing: readonly string[]): RuleResults[number] {
     missing.length > 0 && {
       code: 'standby-class-missing',
       message:
-        `The standby lacks the storage ${missing.length === 1 ? 'class' : 'classes'} ${shortList(missing)}, and keeps ` +
+        `The standby lacks the storage ${missing.length === 1 ? 'class' : 'classes'} ` +
+        `${shortList(missing)}, and keeps ` +
         "the followed volumes of that class in the class 'default'.",
       hint: `Run \`archipelago class create ${missing[0]} --pool POOL\`. New data and promoted volumes then use it.`,
       keys: () => [...missing],
