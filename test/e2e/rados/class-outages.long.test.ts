@@ -17,8 +17,8 @@ import { Writer } from '../support/writer.ts';
 const TIMEOUT = { timeout: 20 * 60_000 };
 const MIB = 1 << 20;
 const SIZE = 32 * BLOCK;
-/** Half of it is for overlays, and one guest fills that. */
-const LOG_BYTES = MIB;
+/** Half of it is for overlays. The quarter of those that a class must leave is twice the smallest limit of a log. */
+const LOG_BYTES = 2 * MIB;
 const GUEST = { seed: SEED, maxBytes: 16 << 10, queueDepth: 8, requestsPerSecond: 100 };
 const STOP_WITHIN_MS = 60_000;
 
@@ -54,7 +54,8 @@ class Outage {
     site.configure({ volume: { writeLogBytes: LOG_BYTES } });
     await site.cluster.down();
     await site.cluster.up();
-    this.good = await Writer.attach({ ...GUEST, uri: site.uri('good') });
+    // A small log takes only writes to a few blocks.
+    this.good = await Writer.attach({ ...GUEST, region: { start: 0, end: 8 * BLOCK }, uri: site.uri('good') });
     this.victim = await Writer.attach({ ...GUEST, requestsPerSecond: 400, uri: site.uri('victim') });
   }
 

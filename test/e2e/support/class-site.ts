@@ -94,9 +94,10 @@ export class ClassSite {
     await this.admin.request('moveVolume', { name, body: { class: className, bytesPerSecond } });
   }
 
-  /** Waits until the move of a volume meets a condition. The cluster may lack a leader meanwhile. */
+  /** Waits until the move of a volume meets a condition. */
   waitForMove(name: string, what: string, isMet: (move: VolumeMoveView) => boolean): Promise<VolumeMoveView> {
     const probe = async () => {
+      // The cluster may lack a leader, and the timeout reports a lasting error.
       const move = await this.admin.request('moveStatus', { name, query: { waitMs: 200 } }).catch(() => null);
       return move !== null && isMet(move) && move;
     };
