@@ -9,7 +9,7 @@
  * elsewhere.
  */
 import { ArchipelagoError, BufferPool, type Generation, Semaphore } from '../../base/index.ts';
-import { dataRanges } from '../ranges.ts';
+import { dataRanges, measureRanges } from '../ranges.ts';
 import type { ObjectName } from '../store.ts';
 import { type ClassPlacement, type Copy, RECENT_RUNS } from './placement.ts';
 import type { Pool } from './pool.ts';
@@ -25,8 +25,8 @@ export type MoveOutcome =
   /** With `overtaken`, a later run has decided where the object belongs. */
   | { readonly kind: 'missing' | 'overtaken' };
 
-/** Resolves when this many bytes may be written. */
-export type Admit = (bytes: number) => Promise<void>;
+/** Resolves when an object may be written. `sizeBytes` includes its holes. */
+export type Admit = (dataBytes: number, sizeBytes: number) => Promise<void>;
 
 const isOvertaken = (error: unknown) => error instanceof ArchipelagoError && error.code === 'stale-epoch';
 
@@ -103,7 +103,7 @@ export class Mover<Of extends Pool = Pool> {
     try {
       if (!(await pool.read(name, bytes))) return false;
       const ranges = dataRanges(bytes);
-      await admit(ranges.reduce((sum, range) => sum + range.bytes.byteLength, 0));
+      await admit(measureRanges(ranges), sizeBytes);
       return await this.target.create(name, ranges, this.stamp);
     } finally {
       this.buffers.release(bytes);

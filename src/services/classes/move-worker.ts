@@ -16,11 +16,11 @@ import {
   type VolumeRecord,
 } from '../../registry/index.ts';
 import { changeVolume } from '../volumes/changing.ts';
+import { MOVES_AT_ONCE } from './limits.ts';
 import { MOVE_JOB, NO_PROGRESS } from './methods.ts';
 import { viewOf } from './move-handlers.ts';
 import { countClones, planMove } from './move-plan.ts';
 
-const MOVES_AT_ONCE = 3;
 const RECORD_MS = 1000;
 const FIRST_RETRY_MS = 250;
 const LAST_RETRY_MS = 30_000;

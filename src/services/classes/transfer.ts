@@ -9,12 +9,14 @@ import {
   type PageRef,
   pause,
   RateLimiter,
+  SerialQueue,
   settleAll,
   type VolumeId,
 } from '../../base/index.ts';
 import type { BlockStore, MoveOutcome, ObjectName, StoreClasses } from '../../blocker/index.ts';
 import { IdSet, PageWalk } from '../../mapper/index.ts';
 import type { MoveProgress, MoveReport } from '../../registry/index.ts';
+import { MOVES_AT_ONCE } from './limits.ts';
 
 /** The objects in flight. The mover also limits their bytes. */
 const PARALLEL = 24;
@@ -55,6 +57,7 @@ export class MoveTransfer {
   private readonly plan: MovePlan;
   private readonly options: TransferOptions;
   private readonly limiter: RateLimiter | null;
+  private readonly reservations = new SerialQueue();
   private readonly damaged = new IdSet(Number.POSITIVE_INFINITY);
   private readonly progress = { doneBlocks: 0, totalBlocks: 0, movedBytes: 0 };
   private readonly result = { movedBlocks: 0, damagedBlocks: 0 };
@@ -80,7 +83,7 @@ export class MoveTransfer {
     const { className, run, firstGeneration } = this.plan;
     const mover = await classes.beginMove(className, run);
     for await (const _ of this.names()) this.progress.totalBlocks++;
-    const admit = (bytes: number) => this.admit(classes, bytes);
+    const admit = (dataBytes: number, sizeBytes: number) => this.admit(classes, dataBytes, sizeBytes);
     const visit = async (name: Named) => {
       const isSelected = name.generation >= firstGeneration && !this.damaged.has(name.generation, name.index);
       mover.isYielding = this.options.hasGuests?.() === true;
@@ -139,20 +142,26 @@ export class MoveTransfer {
     this.staying.set(place.className, { ...sum, blocks: sum.blocks + 1, bytes: sum.bytes + place.sizeBytes });
   }
 
+  private async admit(classes: StoreClasses, dataBytes: number, sizeBytes: number): Promise<void> {
+    if (this.limiter !== null) await this.whileReporting(this.limiter.take(dataBytes));
+    // A quota charges holes too.
+    await this.reservations.run(() => this.reserveSpace(classes, sizeBytes));
+    this.progress.movedBytes += dataBytes;
+  }
+
   /** Like an upload, a move leaves the last free space of a class to guests. */
-  private async admit(classes: StoreClasses, bytes: number): Promise<void> {
-    const { clock } = this.options;
+  private async reserveSpace(classes: StoreClasses, bytes: number): Promise<void> {
     const { className } = this.plan;
     const gate = classes.gateOf(className);
-    if (this.limiter !== null) await this.whileReporting(this.limiter.take(bytes));
+    // The statistics lag, and the other moves may be taking as much from the same free space.
+    const sharedBytes = bytes * MOVES_AT_ONCE;
     while (!(await hasSpace(gate, bytes))) {
       this.waiting = `the class '${className}' has no free space`;
       this.report();
-      await pause(clock, SPACE_RETRY_MS);
+      await pause(this.options.clock, SPACE_RETRY_MS);
     }
     this.waiting = null;
-    gate?.recordWritten(bytes);
-    this.progress.movedBytes += bytes;
+    gate?.recordWritten(sharedBytes);
   }
 
   private async whileReporting(work: Promise<void>): Promise<void> {

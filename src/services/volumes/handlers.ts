@@ -9,7 +9,7 @@ import { confirmRevocation, type RevocationOptions } from '../../cluster/revocat
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
-import { requestedClass } from '../classes/requested.ts';
+import { requestedClass } from './requested-class.ts';
 import { acceptanceWarnings, acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { describeClients, disconnectClients, settleClientNodes } from './clients.ts';
