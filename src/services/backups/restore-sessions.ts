@@ -14,7 +14,7 @@ import {
   type StagingSource,
   type VolumeRecord,
 } from '../../registry/index.ts';
-import { requestedClass } from '../classes/requested.ts';
+import { requestedClass } from '../volumes/requested-class.ts';
 import { changeVolume } from '../volumes/changing.ts';
 import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
 import { isListed } from '../volumes/filters.ts';
