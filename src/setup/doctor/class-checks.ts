@@ -29,8 +29,6 @@ function describeFailure(cause: ArchipelagoError, name: string, pool: string): F
   const problem =
     cause.code === 'timeout'
       ? `Ceph's pool '${pool}' of the class '${name}' has not responded within ${CLASS_TIMEOUT_MS / 1000} s.`
-      : sentence(
-          cause.message.includes(`class '${name}'`) ? cause.message : `in the class '${name}', ${cause.message}`,
-        );
+      : sentence(cause.reason === 'pool-lost' ? cause.message : `in the class '${name}', ${cause.message}`);
   return [error('ceph', problem, CONSEQUENCE, remedyOf(cause, 'Check the pool with `ceph health detail`.'))];
 }

@@ -59,7 +59,7 @@ describe('a directory', () => {
   it('in a newer format is refused, with a hint', async () => {
     await (await openFiles(directory)).close();
     const superblock = `${directory}/superblock`;
-    writeFileSync(superblock, readFileSync(superblock, 'utf8').replace('"version":1', '"version":4'));
+    writeFileSync(superblock, readFileSync(superblock, 'utf8').replace('"version":1', '"version":5'));
     await expect(openFiles(directory)).rejects.toMatchObject({
       code: 'unsupported-version',
       hint: expect.stringContaining('newer'),

@@ -161,10 +161,10 @@ suite('up', () => {
     [
       'a store of a newer format',
       'store/superblock',
-      (bytes) => bytes.toString().replace('"version":1', '"version":4'),
+      (bytes) => bytes.toString().replace('"version":1', '"version":5'),
       1,
       'io-error',
-      /superblock has format 4.*up to 3/s,
+      /superblock has format 5.*up to 4/s,
     ],
     [
       'a store of another cluster',

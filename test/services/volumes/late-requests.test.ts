@@ -57,7 +57,7 @@ test('every method of a node is classified', () => {
   const triggers = 'collectNow releaseGenerations saveBackup checkBackupTarget repairIndex syncMounts';
   const queries = `audit checkIndex clients collection diff drainState eventHistory findVoters indexProgress job jobResult
     jobs load measure reaches relay reportedClients reportedStatuses settle stats status storedBlocks volumeLoad
-    health objectLoad loadHistory backupKey skippedScans usedKeySlots`;
+    health objectLoad loadHistory backupKey skippedScans usedKeySlots checkClassPool`;
   const others = [changeMembers, addressed, triggers, queries].flatMap((names) => names.split(/\s+/));
   expect(Object.keys(NODE_METHODS).sort()).toEqual([...Object.keys({ ...BOUND, ...MAINTENANCE }), ...others].sort());
 });
