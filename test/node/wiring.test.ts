@@ -49,7 +49,7 @@ describe('the data process', () => {
     await importAlone('node/data/main.ts', {
       LinePort: classOf(() => control),
       Channel: classOf(channel),
-      createDataServices: () => ({ volumes: anything, routes: anything, clients: anything }),
+      createDataServices: () => ({ volumes: anything, routes: anything, clients: anything, classWatch: anything }),
       ...steps,
     });
     const handlers = channel.mock.calls[0]![1];

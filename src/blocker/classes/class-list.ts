@@ -82,7 +82,7 @@ export function withClass({ revision, classes }: ClassList, added: ClassDefiniti
   return [...others, { id: existing?.id ?? revision + 1, ...added }].sort((a, b) => a.id - b.id);
 }
 
-/** Closes a class anew, which voids each removal that relies on an earlier closure. */
+/** Closes a class again if it is closed, which voids each removal that relies on an earlier closure. */
 export function withClosed({ revision, classes }: ClassList, name: string): readonly ClassEntry[] {
   return classes.map((entry) => (entry.name === name ? { ...entry, closedAt: revision + 1 } : entry));
 }

@@ -170,6 +170,7 @@ describe('completion', () => {
         'trash',
         'gc',
         'scrub',
+        'class',
         'cache',
         'store-key',
         'account',
