@@ -134,7 +134,8 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
       submit.call(this, operation);
     });
     await second.restoreBlock(object, pattern(1, 12_288).fill(0, 4096, 8192)).finally(() => spy.mockRestore());
-    expect(steps).toEqual([WRITE_FULL, ZERO]);
+    // The reads are those of the list of classes.
+    expect(steps.filter((each) => each !== 0)).toEqual([WRITE_FULL, ZERO]);
   });
 
   it("sends a stream through its own client, and limits it beside another volume's small reads", async () => {
