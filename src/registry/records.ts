@@ -193,7 +193,7 @@ export const moveReport = z.strictObject({
 
 export type MoveReport = Frozen<z.output<typeof moveReport>>;
 
-/** See `classes/moves.ts`. */
+/** See `volumes/moves.ts`. */
 const move = z.strictObject({
   id: generation,
   state: z.enum(['running', 'done', 'cancelled']),

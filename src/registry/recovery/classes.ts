@@ -2,12 +2,12 @@
 import { z } from 'zod';
 import { DEFAULT_CLASS, FEATURES } from '../../base/index.ts';
 import { inheritClass } from '../classes/classes.ts';
-import { putMove, snapshotsMovedWith, withClass } from '../classes/moves.ts';
 import { classOf, classRecord, isMoveSnapshot } from '../classes/records.ts';
 import { command } from '../command.ts';
 import { refusal, storedVolumeOf } from '../lookup.ts';
 import { volumeId, volumeRecord } from '../records.ts';
 import type { State } from '../state.ts';
+import { putMove, snapshotsMovedWith, withClass } from '../volumes/moves.ts';
 
 export const classAdoptionCommands = {
   /** Replaces the list of classes. The users of a class that it drops need `adoptClass`. */

@@ -14,13 +14,13 @@ import {
   type StagingSource,
   type VolumeRecord,
 } from '../../registry/index.ts';
-import { requestedClass } from '../volumes/requested-class.ts';
 import { changeVolume } from '../volumes/changing.ts';
 import { type CloneOptions, mapOf, parseObjectPath, volumeBytesOf } from '../volumes/clones.ts';
 import { isListed } from '../volumes/filters.ts';
 import type { Imports } from '../volumes/imports.ts';
 import { viewVolume } from '../volumes/lists.ts';
 import { checkRestoredName } from '../volumes/new-names.ts';
+import { requestedClass } from '../volumes/requested-class.ts';
 import { describeTrash } from './descriptions.ts';
 import { continueLineage } from './lineage.ts';
 import { describeCopies, describePresent } from './present-volumes.ts';

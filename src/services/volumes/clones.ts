@@ -14,11 +14,11 @@ import type { DiskRequest, LayoutRequest, ObjectDisk } from '../../cluster/objec
 import { formatByName } from '../../images/formats.ts';
 import type { IndexCaller, ObjectKey, ObjectRecord } from '../../objects/index.ts';
 import { refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
-import { requestedClass } from './requested-class.ts';
 import { authorizeOpenBucket } from './bucket-access.ts';
 import { damageWarnings } from './damage-warnings.ts';
 import type { ExportSnapshots } from './export-snapshots.ts';
 import { createIfMissing, type VolumeSpec } from './if-missing.ts';
+import { requestedClass } from './requested-class.ts';
 
 /** A client may replace the object while its image is being unpacked. */
 const MAX_LAYOUTS = 5;

@@ -9,7 +9,6 @@ import { confirmRevocation, type RevocationOptions } from '../../cluster/revocat
 import type { NodeConfig } from '../../daemon/config.ts';
 import { runTask } from '../../daemon/tasks.ts';
 import { type Command, checkSize, refuseProtected, type VolumeRecord } from '../../registry/index.ts';
-import { requestedClass } from './requested-class.ts';
 import { acceptanceWarnings, acceptVolume } from './accepting.ts';
 import { changeVolume, isStale, proposeChange } from './changing.ts';
 import { describeClients, disconnectClients, settleClientNodes } from './clients.ts';
@@ -22,6 +21,7 @@ import { viewVolume, viewVolumeInDetail } from './lists.ts';
 import { checkLabelChanges } from './new-names.ts';
 import { removeVolume } from './removing.ts';
 import { renameAndWarn } from './renaming.ts';
+import { requestedClass } from './requested-class.ts';
 import { formerNamesView } from './reserved-names.ts';
 import { revertVolume } from './reverting.ts';
 import { takeSyncedSnapshot, withSyncWarnings } from './synced-snapshots.ts';

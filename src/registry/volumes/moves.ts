@@ -6,6 +6,8 @@
  */
 import { z } from 'zod';
 import { FEATURES, type Generation, type VolumeId } from '../../base/index.ts';
+import { inheritClass } from '../classes/classes.ts';
+import { classOf, classOfGeneration, moveSnapshotName } from '../classes/records.ts';
 import { command } from '../command.ts';
 import { scopeOfSnapshot } from '../gc/scopes.ts';
 import { originOf, refusal, storedVolumeOf, update, volumeOf } from '../lookup.ts';
@@ -23,9 +25,7 @@ import {
   volumeRecord,
 } from '../records.ts';
 import type { State } from '../state.ts';
-import { addVolume, checkSnapshotPoint, volumeCommands } from '../volumes/volumes.ts';
-import { inheritClass } from './classes.ts';
-import { classOf, classOfGeneration, moveSnapshotName } from './records.ts';
+import { addVolume, checkSnapshotPoint, volumeCommands } from './volumes.ts';
 
 const ofMove = { id: volumeId, move: generation };
 
