@@ -3,6 +3,7 @@ import { FIRST_VOLUME, type Prng } from '../../../src/base/index.ts';
 import type { AtEnd } from '../ending.ts';
 import { PREVIOUS_LEVEL } from '../released.ts';
 import { sleep } from '../wait.ts';
+import { addClass, moveDisks } from './classes.ts';
 import { FINISH_DAY, SWITCH_DAY, UPGRADE_DAY } from './context.ts';
 import type { DailyFaults } from './faults/index.ts';
 import type { Figures } from './figures/index.ts';
@@ -16,7 +17,7 @@ import { drillStandby, startStandby } from './standby.ts';
 import { switchAndReturn } from './switch.ts';
 import { GreedyTenant } from './tenants/greedy.ts';
 import { Tenants } from './tenants/index.ts';
-import { awaitTrashExpiry, checkDiskCaches, collectGarbage, scrub } from './upkeep.ts';
+import { awaitTrashExpiry, checkDiskCaches, checkWriteLog, collectGarbage, scrub } from './upkeep.ts';
 
 /** For each disk, once in the morning and once during the fault. */
 const REQUESTS = 6;
@@ -90,6 +91,7 @@ async function finishUpgrade(month: CloudContext, cloud: Cloud): Promise<void> {
   await underLoad(cloud, () => cluster.json('cluster', 'upgrade', '--finish'));
   await standby.json('cluster', 'upgrade', '--finish');
   await expectLevel(month, PREVIOUS_LEVEL + 1);
+  await addClass(month);
   faults.watchHealth();
 }
 
@@ -117,6 +119,7 @@ async function workThroughFault(month: CloudContext, cloud: Cloud): Promise<void
     'greedy guest': () => runGreedyGuest(month),
     turnover: () => fleet.replace(),
     migrations: () => fleet.migrate(),
+    ...(day >= FINISH_DAY && { moves: () => moveDisks(month, fleet) }),
     snapshots: () => schedules.takeSnapshots(repaired),
     'disk backups': () => schedules.backUpDisks(repaired),
     scrub: () => scrub(month, repaired),
@@ -141,6 +144,7 @@ async function spendNight(month: CloudContext, { fleet, tenants, schedules, gree
     GC: () => collectGarbage(month, true),
   });
   if (day % VERIFY_DAYS === 0) await phases.run('caches', () => checkDiskCaches(month));
+  if (day >= FINISH_DAY) await phases.run('write log', () => checkWriteLog(month));
   await phases.run('health', () => faults.expectHealthy());
   await phases.run('figures', () => figures.record());
 }

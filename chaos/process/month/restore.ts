@@ -1,11 +1,12 @@
 /** The last backup, and its comparison with the site that is restored from it. */
 import type { AdminRequest } from '../../../src/api/client/client.ts';
 import { FIRST_VOLUME, forEachBounded } from '../../../src/base/index.ts';
-import type { Cluster } from '../cluster.ts';
+import { addClass } from './classes.ts';
 import { type Cloud, type CloudContext, underLoad } from './cloud.ts';
 import { expectSame, STEADY_NODE } from './commands.ts';
 import { DATABASE, recoverDatabase, verifyDatabase } from './guests/database.ts';
 import { recordStates } from './guests/disk.ts';
+import type { Site } from './site.ts';
 import { scrub } from './upkeep.ts';
 
 type LastBackup = Awaited<ReturnType<typeof takeLastBackup>>;
@@ -29,10 +30,12 @@ export async function takeLastBackup({ request }: CloudContext, cloud: Cloud) {
 }
 
 /** Follows the disaster recovery guide on a new cluster, which has only the target and its key. */
-export async function restoreSite(month: CloudContext, cloud: Cloud, backup: LastBackup, cluster: Cluster) {
+export async function restoreSite(month: CloudContext, cloud: Cloud, backup: LastBackup, site: Site) {
+  const { cluster } = site;
   const { phases, siteBackups, count, atEnd } = month;
   const { request } = cluster.admin(STEADY_NODE);
   const source = ['--from', siteBackups.target, '--key-file', cloud.schedules.keyFile];
+  await phases.require('class', () => addClass(site));
   await phases.run('restore', () => cluster.json('backup', 'restore', '--all', ...source));
   await phases.runTogether({
     disks: () =>
@@ -53,11 +56,11 @@ export async function restoreSite(month: CloudContext, cloud: Cloud, backup: Las
 
 async function describeSite(request: AdminRequest): Promise<Map<string, unknown>> {
   const settings = new Map<string, unknown>([['trash', (await request('trashStatus')).retentionMs]]);
-  const query = { kind: 'volume', fields: 'name,size,blockSize,labels' } as const;
-  for (const { name, size, blockSize, labels } of await request('listVolumes', { query })) {
+  const query = { kind: 'volume', fields: 'name,size,blockSize,class,labels' } as const;
+  for (const { name, labels, ...volume } of await request('listVolumes', { query })) {
     // These labels belong to the backups of one cluster.
     const kept = Object.entries(labels).filter(([key]) => !key.startsWith('archipelago/backup-'));
-    if (name !== FIRST_VOLUME.name) settings.set(`volume ${name}`, { size, blockSize, labels: kept.sort() });
+    if (name !== FIRST_VOLUME.name) settings.set(`volume ${name}`, { ...volume, labels: kept.sort() });
   }
   for (const { name, labels, all, cron, keep, target, paused } of await request('listSchedules'))
     settings.set(`schedule ${name}`, { labels, all, cron, keep, target, paused });

@@ -127,8 +127,9 @@ class MonthRun implements CloudContext {
       this.inspectLogs(cluster);
       await phases.require('loss', () => loss.run());
       await phases.run('promotion', () => promoteStandby(this, backup.followed.states, backup.followed.transactions));
-      ({ cluster } = await phases.require('new site', () => startSite(this.atEnd, LAUNCHER)));
-      await restoreSite(this, cloud, backup, cluster);
+      const site = await phases.require('new site', () => startSite(this.atEnd, LAUNCHER));
+      ({ cluster } = site);
+      await restoreSite(this, cloud, backup, site);
       phases.print('the disaster');
     } catch (error) {
       this.violation('liveness', `the month cannot continue: ${(error as Error).stack}`);

@@ -1,4 +1,4 @@
-/** The trash, GC, the scrub and the disk caches. */
+/** The trash, GC, the scrub, the disk caches and the write log. */
 import { isExplained, poll, STEADY_NODE } from './commands.ts';
 import type { FleetContext } from './guests/fleet.ts';
 
@@ -50,4 +50,13 @@ export async function checkDiskCaches({ request, count, violation }: UpkeepConte
   const earlier = count('diskCacheHits', 0);
   if (hits === undefined || hits <= earlier) violation('cache', `${STEADY_NODE} had ${earlier} hits, and now ${hits}`);
   else count('diskCacheHits', hits - earlier);
+}
+
+/** Requires new logged writes since the last call, at the steady node. */
+export async function checkWriteLog({ cluster, count, violation }: FleetContext): Promise<void> {
+  const metrics = await cluster.admin(STEADY_NODE).metrics();
+  const writes = Number(/^archipelago_write_log_writes_total\S* (\d+)$/m.exec(metrics)?.[1]);
+  const earlier = count('loggedWrites', 0);
+  if (writes > earlier) count('loggedWrites', writes - earlier);
+  else violation('log', `${STEADY_NODE} had logged ${earlier} writes, and now ${writes}`);
 }

@@ -17,7 +17,7 @@ const EXERCISED = [
   ...['prunedSnapshots', 'prunedBackups', 'removedDisks', 'scrubbedBytes', 'restoredTransactions'],
   ...['diskCacheHits', 'refusedKeys', 'restoredFiles', 'greedyUploads', 'greedyRefusals', 'greedyReads'],
   ...['clockJumps', 'drilledDisks', 'promotedDisks', 'promotedTransactions', 'refusedTokens', 'refusedBuckets'],
-  ...['switchedDisks', 'switchedTransactions', 'removedLeftovers'],
+  ...['switchedDisks', 'switchedTransactions', 'removedLeftovers', 'movedBytes', 'loggedWrites'],
 ];
 
 requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root', 'nbdfuse', 'nbdcopy', 'faketime', 's3-applications'])(

@@ -97,7 +97,7 @@ function fullStore({ ceph, cluster }: Month): Fault {
   return {
     code: 'store-full',
     subjects: [],
-    consequences: ['gateway-errors'],
+    consequences: ['gateway-errors', 'class-full', 'move-waiting'],
     aftermath: FAILED_RUNS,
     clientError: 'no-space',
     strike: () => setFull(ceph, true),

@@ -9,19 +9,31 @@ import { storedBytes } from '../../../../src/blocker/rados/space-meter.ts';
 import { systemClock } from '../../../../src/daemon/clock.ts';
 import type { NodeConfig } from '../../../../src/daemon/config.ts';
 import { radosLocation } from '../../../../src/daemon/open-store.ts';
+import { CLASS_POOLS } from '../../../ceph/cluster.ts';
 import { measurePoolBytes } from '../../../ceph/counters.ts';
 import { type Measurements, sumBy } from './series.ts';
 
 const PARALLEL_STATS = 16;
+/** Two data chunks and one parity chunk. */
+const ERASURE_CODED_REDUNDANCY = 1.5;
 
 export function measureStore(config: NodeConfig, liveBytes: number): Promise<Measurements> {
   return withClient(config, async (client, { confFile, mapsPool, blocksPool }) => {
+    const pools = (await poolDetails(client)).filter(({ pool_name }) =>
+      [mapsPool, blocksPool, CLASS_POOLS.cold].includes(pool_name),
+    );
     const names = [...(await listPool(client, MAPS_POOL)), ...(await listPool(client, BLOCKS_POOL))];
+    if (pools.some(({ pool_name }) => pool_name === CLASS_POOLS.cold)) {
+      const pool = client.addPool();
+      await client.openPool(pool, CLASS_POOLS.cold);
+      names.push(...(await listPool(client, pool)));
+    }
     const allocated = await measurePoolBytes(confFile, (command) => monitorCommand(client, command));
-    // The space of one replica.
-    const space = (await poolDetails(client))
-      .filter(({ pool_name }) => [mapsPool, blocksPool].includes(pool_name))
-      .map(({ pool_name, size }) => [pool_name, Number(allocated.get(pool_name)) / size / liveBytes] as const);
+    // The space of one replica, or of the data chunks.
+    const space = pools.map(({ pool_name, size }) => {
+      const redundancy = pool_name === CLASS_POOLS.cold ? ERASURE_CODED_REDUNDANCY : size;
+      return [pool_name, Number(allocated.get(pool_name)) / redundancy / liveBytes] as const;
+    });
     return { space: sumBy(space), storeObjects: sumBy(names.map((name) => [name.split('.')[0]!, 1])) };
   });
 }

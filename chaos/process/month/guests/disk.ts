@@ -1,6 +1,7 @@
-/** A small disk with its byte model, and a guest that sends one request at a time. */
+/** A small disk with its byte model, and a guest that sends one request or one burst of writes at a time. */
 import { type Prng, SECTOR_BYTES } from '../../../../src/base/index.ts';
 import { NbdClient } from '../../../../src/nbd/client.ts';
+import { shuffled } from '../../faults.ts';
 import { type Content, type Range, stampedBytes, ZEROS } from '../../lifecycle/content.ts';
 import { History } from '../../lifecycle/history.ts';
 import { pick } from '../../lifecycle/random.ts';
@@ -12,6 +13,11 @@ export const WHOLE_DISK: Range = { offset: 0, length: 1 << 20 };
 export const WORKING_SET: Range = { offset: 384 << 10, length: 256 << 10 };
 const LENGTHS = [SECTOR_BYTES, 4096, 4096, 4096, 4096, 8192, 16_384, 65_536];
 const REQUESTS = ['read', 'read', 'read', 'write', 'write', 'write', 'write', 'fua', 'flush', 'discard'] as const;
+const PAGES = Array.from({ length: WORKING_SET.length / 4096 }, (_, page) => ({
+  offset: WORKING_SET.offset + page * 4096,
+  length: 4096,
+}));
+const BURST_WRITES = 16;
 
 type WriteKind = 'write' | 'fua' | 'zero' | 'trim';
 
@@ -47,6 +53,14 @@ export class Disk {
       if (kind === 'flush') return this.send(kind, (client) => client.flush());
       if (kind === 'read') return this.read(this.rangeIn(WHOLE_DISK));
       return this.write(kind === 'discard' ? pick(this.prng, ['zero', 'trim']) : kind, this.rangeIn(WORKING_SET));
+    });
+  }
+
+  /** Writes scattered pages at once, which is the load that the write log takes. */
+  burst(): Promise<void> {
+    return this.enqueue(async () => {
+      const pages = shuffled(this.prng, PAGES).slice(0, BURST_WRITES);
+      await Promise.all(pages.map((page) => this.write('write', page)));
     });
   }
 

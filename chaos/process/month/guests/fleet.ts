@@ -17,6 +17,7 @@ export const WITH_SNAPSHOTS = { snapshots: 'daily' };
 export const WITH_BACKUPS = { backups: 'daily' };
 const BUSY_DISKS = 9;
 const BUSY_PAUSE_MS = 400;
+const TURNS_PER_BURST = 4;
 const PARALLEL = 16;
 const BLOCK_SIZES = [256 << 10, 4 << 20];
 const TRASH_RETENTION_MS = { usual: 10_000, long: 86_400_000 };
@@ -34,11 +35,12 @@ export interface FleetContext extends Month, Pick<DriveContext, 'faults' | 'maxL
 export class Fleet {
   /** Permanent disks whose guests never rest during a fault. They have backups of their own. */
   readonly busy: Disk[] = [];
+  /** The other disks that exist all month. */
+  readonly permanent: Disk[] = [];
   /** A scheduled snapshot, from which some new disks are cloned. They outlive it. */
   template: Template | null = null;
   /** The disk that was removed by mistake yesterday. */
   trashed: Disk | null = null;
-  private readonly permanent: Disk[] = [];
   private readonly temporary: Disk[] = [];
   private readonly month: FleetContext;
   private readonly prng: Prng;
@@ -84,7 +86,8 @@ export class Fleet {
 
   async keepBusy(until: AbortSignal): Promise<void> {
     const work = async (disk: Disk) => {
-      for (; !until.aborted; await sleep(BUSY_PAUSE_MS)) await disk.use();
+      for (let turn = 1; !until.aborted; turn++, await sleep(BUSY_PAUSE_MS))
+        await (turn % TURNS_PER_BURST === 0 ? disk.burst() : disk.use());
     };
     await Promise.all(this.busy.map(work));
   }
