@@ -3,7 +3,16 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { defineConfig, type ViteUserConfig } from 'vitest/config';
 import { Sequencer } from './test/support/sequencer.ts';
-import { FAST, LONG, LONG_ON_CEPH, OWNERSHIP_ON_CEPH, SYSTEM, SYSTEM_ON_CEPH, splitIsolated } from './test/tiers.ts';
+import {
+  FAST,
+  LONG,
+  LONG_ON_CEPH,
+  OWNERSHIP_ON_CEPH,
+  SYSTEM_ON_CEPH,
+  SYSTEM_SHARED,
+  SYSTEM_UNSHARED,
+  splitIsolated,
+} from './test/tiers.ts';
 
 /** The system's programs come first, because libnbd's Python binding is installed only for the system's Python. */
 const PATH = ['/usr/bin', process.env['PATH'] ?? '', '/usr/sbin', '/sbin'].join(delimiter);
@@ -67,7 +76,8 @@ export default defineConfig({
     hookTimeout: 15 * 60_000,
     projects: [
       ...tier('fast', FAST, { isolate: false }),
-      ...tier('system', SYSTEM),
+      ...tier('system', SYSTEM_UNSHARED),
+      project('system-shared', 'system', SYSTEM_SHARED, { ...NATIVE, isolate: false }),
       project('system-ceph', 'system', SYSTEM_ON_CEPH, ON_CEPH),
       ...tier('long', LONG, { env: FRESH_SEED }),
       project('long-ceph', 'long', LONG_ON_CEPH, ON_CEPH),

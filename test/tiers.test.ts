@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { SEED } from './support/seed.ts';
 import { LONG_TOOLS } from './support/tools.ts';
-import { FAST, LONG, LONG_ON_CEPH, ROOT, SYSTEM, SYSTEM_ON_CEPH } from './tiers.ts';
+import { FAST, LONG, LONG_ON_CEPH, NEEDS_HOST, ROOT, SYSTEM, SYSTEM_ON_CEPH } from './tiers.ts';
 
 const read = (file: string) => readFileSync(join(ROOT, file), 'utf8');
 
@@ -15,8 +15,7 @@ it('every test file is in a tier, and CI runs none twice', () => {
 });
 
 it('no file of the fast tier needs root, a system tool or a download', () => {
-  const needsMore = (file: string) => /\b(requireTools|previousRelease|previousLauncher)\(/.test(read(file));
-  expect(FAST.filter(needsMore)).toEqual([]);
+  expect(FAST.filter((file) => NEEDS_HOST.test(read(file)))).toEqual([]);
 });
 
 it('no test or benchmark names the commit of a release before 0.7.0, so none can build one', () => {

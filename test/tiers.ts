@@ -41,6 +41,17 @@ export function splitIsolated(all: readonly string[]): { plain: string[]; isolat
 export const SYSTEM_ON_CEPH = files('e2e/rados/*.system');
 export const SYSTEM = without(files('**/*.system'), SYSTEM_ON_CEPH);
 
+/** The tests of these folders run within their process, unless they use a tool or another release. */
+const IN_PROCESS = files(
+  '{backup,cluster,mapper,object-client,objects,raft,recovery,registry,services,volume}/**/*.system',
+  'chaos/recorded-seeds/*.system',
+  'gateway/{rights,s3,sequences,swift}/*.system',
+);
+export const NEEDS_HOST = /\b(requireTools|previousRelease|previousLauncher)\(/;
+/** They share workers, as the files of the fast tier do, which saves loading and optimizing the sources for each. */
+export const SYSTEM_SHARED = without(IN_PROCESS, containing(IN_PROCESS, NEEDS_HOST, NEEDS_VITE, MEASURES_PROCESS));
+export const SYSTEM_UNSHARED = without(SYSTEM, SYSTEM_SHARED);
+
 const HAS_PROPERTIES = /from 'fast-check'/;
 const HAS_LONG_TESTS = /\/long-only\.ts'/;
 

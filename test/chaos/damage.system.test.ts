@@ -3,10 +3,11 @@ import { expect, it, onTestFinished } from 'vitest';
 import { SWEEP_KEY } from '../../chaos/damage/encryption.ts';
 import { SweptFiles } from '../../chaos/damage/file-store.ts';
 import { openPaths } from '../blocker/support.ts';
+import { longOnly } from '../support/long-only.ts';
 import { expectOutcomes } from './damage-outcomes.ts';
 
 /** Log 1 belongs to a volume, log 8 to the object index, and log b to the sealed volume. */
-it('gives correct data or an error while a metadata file is damaged, and loses nothing', () =>
+longOnly(it)('gives correct data or an error while a metadata file is damaged, and loses nothing', () =>
   expectOutcomes(() => new SweptFiles(), {
     // Volume 1 has had a takeover, so the checkpoint before the GC cycle replaces its log. Volume 3 has not.
     'running: volumes/1/3/header deleted': 'no effect',
@@ -23,7 +24,8 @@ it('gives correct data or an error while a metadata file is damaged, and loses n
     'killed right after a flush: volumes/8/3/journal.2 flipped at the end': 'error',
     'killed right after a flush: volumes/8/3/journal.2 cut by a byte': 'torn journal end',
     'without power right after a flush: volumes/1/3/settled deleted': 'error',
-  }));
+  }),
+);
 
 it('does so on an encrypted store too, where one damaged copy of a key slot has no effect', () =>
   expectOutcomes(() => new SweptFiles(SWEEP_KEY), {

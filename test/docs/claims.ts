@@ -54,7 +54,7 @@ export const CLAIMS: Readonly<Record<string, Readonly<Record<string, Claim>>>> =
   'docs/guides/troubleshooting.md': onHosts('Running doctor', 'Scrub'),
   'docs/guides/disaster-recovery.md': {
     ...onHosts('Backup', 'Lost majority', 'Lost cluster', 'Adoption', 'Damaged map', 'Damaged object index'),
-    'Restore a site': { test: 'e2e/backups/site.system.test.ts' },
+    'Restore a site': { test: 'e2e/backups/site-guide.long.test.ts' },
   },
   'docs/guides/standby.md': { '*': { test: 'e2e/backups/standby.system.test.ts' } },
   'docs/guides/stores.md': {

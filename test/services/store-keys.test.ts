@@ -10,6 +10,7 @@ import { openFileStore } from '../../src/blocker/index.ts';
 import { STORE_KEY_TIMEOUT_MS } from '../../src/cluster/store-key-methods.ts';
 import { systemClock } from '../../src/daemon/clock.ts';
 import { storeKeyMethods } from '../../src/services/store-keys/data-methods.ts';
+import { longOnly } from '../support/long-only.ts';
 import { strongKey } from '../support/strong-key.ts';
 
 async function startNode() {
@@ -36,7 +37,7 @@ it('removes neither the slot of its own node, nor one whose request has timed ou
   expect(remove).not.toHaveBeenCalled();
 });
 
-it('exceeds the limit on slots only if its key file opens none', async () => {
+longOnly(it)('exceeds the limit on slots only if its key file opens none', async () => {
   const { directory, keyFile, store, methods } = await startNode();
   for (let slot = 1; slot < 8; slot++)
     writeFileSync(`${directory}/keys/${store.keys!.master.id}.${'0'.repeat(15)}${slot}`, '');

@@ -2,7 +2,7 @@
 import { relative } from 'node:path';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-/** These run first, because the cost of fork(2) grows with the memory of the worker. */
+/** These are the first in a shared worker, because the cost of fork(2) grows with the memory of the worker. */
 const STARTS_PROCESSES = /^test\/(e2e|bin|blocker\/file|daemon|gateway\/cli)\//;
 
 /**
@@ -27,6 +27,7 @@ export class Sequencer extends BaseSequencer {
       .filter(({ project }) => !project.config.isolate)
       .sort((a, b) => (a.moduleId < b.moduleId ? -1 : 1));
     const isolated = await super.sort(files.filter(({ project }) => project.config.isolate));
-    return [...shared.sort(byPatterns([STARTS_PROCESSES])), ...isolated.sort(byPatterns(SLOWEST_FIRST))];
+    // Files that share workers are short, so they fill the end.
+    return [...isolated.sort(byPatterns(SLOWEST_FIRST)), ...shared.sort(byPatterns([STARTS_PROCESSES]))];
   }
 }

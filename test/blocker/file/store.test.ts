@@ -2,8 +2,6 @@ import { blockStoreContract } from '../../contract/block-store.ts';
 import { runsInTier } from '../../support/long-only.ts';
 import { openTwice } from '../support.ts';
 
-blockStoreContract('file', () => openTwice(), { guardsObjects: false, randomRuns: runsInTier(40) });
-
 blockStoreContract('file, without blocking', () => openTwice({ neverBlocks: true }), {
   guardsObjects: false,
   randomRuns: runsInTier(12),

@@ -130,9 +130,12 @@ daemonTest(
   },
 );
 
-daemonTest('guests of a healthy owner continue while the majority is paused, and no volume fails over', async () => {
-  await pauseMajority(0);
-});
+longOnly(daemonTest)(
+  'guests of a healthy owner continue while the majority is paused, and no volume fails over',
+  async () => {
+    await pauseMajority(0);
+  },
+);
 
 longOnly(daemonTest)('I/O of a dead owner waits without a quorum, and continues with one', async () => {
   const cluster = await startCluster();

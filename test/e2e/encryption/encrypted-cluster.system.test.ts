@@ -99,7 +99,7 @@ requireTools([...NBD_TOOLS, ...S3_TOOLS, 'python3-cryptography'])('an encrypted 
     await expectContent('cinder', expected.fill('a', 5, 1105).fill(0, 1105, 1108).fill(0, 2001));
   });
 
-  it('imports, clones, writes and publishes images whose size is no multiple of a sector', async () => {
+  longOnly(it)('imports, clones, writes and publishes images whose size is no multiple of a sector', async () => {
     const content = randomBytes(4 * MIB + 70_001);
     const raw = fileWith(content);
     await cluster().json('volume', 'import', raw, 'from-file');
@@ -132,7 +132,7 @@ requireTools([...NBD_TOOLS, ...S3_TOOLS, 'python3-cryptography'])('an encrypted 
     expect(expected.equals(await published.Body!.transformToByteArray())).toBe(true);
   });
 
-  it('accepts and reports AES256 for S3 clients', async () => {
+  longOnly(it)('accepts and reports AES256 for S3 clients', async () => {
     const { run: client, sdk } = await s3Account(cluster(), 'anna');
     const [small, large] = [fileWith(randomBytes(1001)), fileWith(randomBytes(9 * MIB + 1))];
     await sdk.createBucket({ Bucket: 'sse' });

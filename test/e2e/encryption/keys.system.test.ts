@@ -136,7 +136,7 @@ requireTools(['qemu-io', 'jq', 'openssl'])('the keys of a cluster', () => {
     expect(slots.map(({ nodes }) => nodes).sort()).toEqual([[], ['n1', 'n2']]);
   });
 
-  it('come with warnings of their loss, of exposed keys, and of plain backup targets', async () => {
+  longOnly(it)('come with warnings of their loss, of exposed keys, and of plain backup targets', async () => {
     const cluster = await newCluster();
     const reader = startReader(cluster);
     const printed = await reader.type(

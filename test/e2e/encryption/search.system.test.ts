@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import { type Generation, silentLog } from '../../../src/base/index.ts';
 import { loadConfig } from '../../../src/daemon/config.ts';
 import { openStore } from '../../../src/daemon/open-store.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { type Cluster, startCluster } from '../support/cluster.ts';
 import { plantEverything, searchAroundCheckpoints } from '../support/planted.ts';
@@ -37,7 +38,7 @@ async function plantAndSearch(isEncrypted: boolean) {
 }
 
 requireTools(['qemu-img', 'qemu-io', 'python3-cryptography'])('a search of the store directory', () => {
-  it('finds all content, names and secrets in a plain store', async () => {
+  longOnly(it)('finds all content, names and secrets in a plain store', async () => {
     const { before, after, labels, nodeSecrets } = await plantAndSearch(false);
     expect(nodeSecrets).toContain('session secret');
     for (const found of [before, after]) expect(labels.filter((label) => !(label in found))).toEqual([]);

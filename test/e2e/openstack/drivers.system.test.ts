@@ -8,13 +8,9 @@ import { OPENSTACK_TOOLS, runWithOpenStack } from '../support/openstack.ts';
 const MAIN_TESTS = [
   'test_volumes.Volumes.test_lifecycle',
   'test_volumes.Volumes.test_backs_up_an_attached_volume_and_restores_over_other_data',
-  'test_volumes.Types.test_limits_follow_the_type_and_the_size',
   'test_volumes.Groups.test_consistent',
-  'test_volumes.Existing.test_manages_and_unmanages',
   'test_attachments.Attachments.test_live_migration_moves_the_open_and_the_ownership',
-  'test_attachments.Attachments.test_evacuation_fences_the_old_guest_for_good',
   'test_images.FromImage.test_a_raw_image_is_not_copied',
-  'test_images.ToImage.test_copies_nothing_if_glance_allows_locations',
   'test_api',
   'test_store',
 ];

@@ -26,7 +26,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
   beforeAll(() => cluster().json('trash', 'retention', '1d'));
   let storages = 0;
 
-  daemonTest('is backed up and restored as the guide shows', async () => {
+  longOnly(daemonTest)('is backed up and restored as the guide shows', async () => {
     const mountOf = (page: string) => /^echo .* nfs .*$/m.exec(readPage(page))![0];
     expect(mountOf(GUIDE)).toBe(mountOf('docs/guides/stores.md'));
     const host = await new ProxmoxHost(cluster(), 'n1', 'nas').add();
@@ -146,22 +146,25 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
     },
   );
 
-  daemonTest('refuses to remove a disk that a guest with another id may be using on another host', async () => {
-    const first = await new ProxmoxHost(cluster(), 'n1', 'lent').add();
-    const second = first.peer(cluster(), 'n2');
-    const disk = await first.allocate(100, 1024);
-    await first.activate(disk);
-    for (const type of ['qemu', 'lxc'] as const) {
-      const config = `${type === 'lxc' ? 'mp0' : 'scsi1'}: lent:${disk},size=1M\n`;
-      second.guests = { 100: { node: 'here' }, 200: { node: 'there', type, config } };
-      await expect(second.call('free_image', disk)).rejects.toThrow('is in use at the node n1');
-    }
-    expect(await second.list()).toEqual([disk]);
+  longOnly(daemonTest)(
+    'refuses to remove a disk that a guest with another id may be using on another host',
+    async () => {
+      const first = await new ProxmoxHost(cluster(), 'n1', 'lent').add();
+      const second = first.peer(cluster(), 'n2');
+      const disk = await first.allocate(100, 1024);
+      await first.activate(disk);
+      for (const type of ['qemu', 'lxc'] as const) {
+        const config = `${type === 'lxc' ? 'mp0' : 'scsi1'}: lent:${disk},size=1M\n`;
+        second.guests = { 100: { node: 'here' }, 200: { node: 'there', type, config } };
+        await expect(second.call('free_image', disk)).rejects.toThrow('is in use at the node n1');
+      }
+      expect(await second.list()).toEqual([disk]);
 
-    second.guests = { 100: { node: 'here' }, 200: { node: 'there', config: `scsi1: lent:${disk}1,size=1M\n` } };
-    await second.call('free_image', disk);
-    expect(await second.list()).toEqual([]);
-  });
+      second.guests = { 100: { node: 'here' }, 200: { node: 'there', config: `scsi1: lent:${disk}1,size=1M\n` } };
+      await second.call('free_image', disk);
+      expect(await second.list()).toEqual([]);
+    },
+  );
 
   daemonTest('reports the writes that a copy has lost without an error', async () => {
     const host = await new ProxmoxHost(cluster(), 'n1', 'lost').add();
@@ -267,7 +270,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       expect((await host.try('volume_resize', disk, MIB, 0)).error).toMatch(/shrink|smaller/);
     });
 
-    daemonTest('migrates a writing guest to another host and back', async () => {
+    longOnly(daemonTest)('migrates a writing guest to another host and back', async () => {
       const first = await addStorage();
       const second = first.peer(cluster(), 'n2');
       const disk = await first.allocate(100, 64 * 1024);
@@ -336,7 +339,7 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img', 'mkfs.ext4'
       },
     );
 
-    daemonTest('formats, mounts, backs up, grows and rolls back a container', async () => {
+    longOnly(daemonTest)('formats, mounts, backs up, grows and rolls back a container', async () => {
       const host = await addStorage();
       const disk = await host.allocate(200, 32 * 1024);
       await host.activate(disk);

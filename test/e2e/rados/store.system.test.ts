@@ -77,7 +77,7 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expect(await store.status()).toMatchObject({ usedBytes: expect.any(Number) });
   });
 
-  it('completes the listings in flight when it closes, and refuses later ones', async () => {
+  longOnly(it)('completes the listings in flight when it closes, and refuses later ones', async () => {
     const store = await openAt(newPlace(ceph));
     await store.writeBlock(generationOf(1), 0, pattern(1, 4096));
     const list = async () => {
@@ -92,7 +92,7 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     await expectCode(list(), 'unavailable');
   });
 
-  it('creates and reads scattered ranges in one operation each, and never fills the holes', async () => {
+  longOnly(it)('creates and reads scattered ranges in one operation each, and never fills the holes', async () => {
     const { volume, second } = await createObject();
     const object = volume.object(generationOf(1), 2);
     const ranges = Array.from({ length: 40 }, (_, at) => ({ offset: at * 102_400, bytes: pattern(at, 4096) }));
@@ -192,7 +192,7 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expectBytes(await readOf(object, 0, expected.byteLength), expected);
   });
 
-  it('aligns the data of large writes for the OSD, and still compares their epochs', async () => {
+  longOnly(it)('aligns the data of large writes for the OSD, and still compares their epochs', async () => {
     const { volume, object, second } = await createObject();
     const data = pattern(1, 4 << 20);
     const copies = await osdAlignmentCopies(ceph, async () => {
@@ -240,7 +240,7 @@ requireTools(CEPH_TOOLS)('the rados store', () => {
     expect(results).toEqual(new Array(100).fill(null));
   });
 
-  it('refuses an erasure-coded pool without overwrites, before it writes to any pool', async () => {
+  longOnly(it)('refuses an erasure-coded pool without overwrites, before it writes to any pool', async () => {
     // With one OSD this pool serves no I/O: a check that tried a write would never end.
     await createErasureCodedPool(ceph.confFile, 'coded', { overwrites: false });
     const place = newPlace(ceph);

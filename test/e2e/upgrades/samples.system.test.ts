@@ -8,7 +8,7 @@ import { FLOOR_LEVEL, LATEST_LEVEL } from '../../../src/registry/levels.ts';
 import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { temporaryDirectory } from '../support/clients.ts';
-import { newCluster, startCluster } from '../support/cluster.ts';
+import { type Cluster, newCluster, startCluster } from '../support/cluster.ts';
 import { run } from '../support/processes.ts';
 import { expectFeatures } from '../support/sample-features.ts';
 import {
@@ -27,13 +27,18 @@ import {
 } from '../support/samples.ts';
 import { eventually } from '../support/wait.ts';
 
-async function expectCluster(sample: string, state: string): Promise<void> {
+async function openAtFloor(sample: string, state: string): Promise<Cluster> {
   const cluster = await unpackCluster(sample, state);
   await cluster.up('--keep-level');
   expect(await cluster.status()).toMatchObject({ level: FLOOR_LEVEL });
   await expectData(cluster, sample);
   await expectFeatures(cluster, sample);
   expectNoRefusedCommand(cluster);
+  return cluster;
+}
+
+async function expectCluster(sample: string, state: string): Promise<void> {
+  const cluster = await openAtFloor(sample, state);
   expect(await cluster.json('cluster', 'upgrade', '--finish')).toEqual({ level: LATEST_LEVEL });
   await cluster.killAll();
   await cluster.up();
@@ -45,7 +50,8 @@ async function expectCluster(sample: string, state: string): Promise<void> {
 }
 
 requireTools(['tar'])('the data of a release', () => {
-  it.each(['0.3.0', '0.7.0'])('opens after a kill of %s', (sample) => expectCluster(sample, 'killed'));
+  it('opens at the floor after a kill of 0.3.0', () => openAtFloor('0.3.0', 'killed'));
+  it('opens at the floor and at the latest level after a kill of 0.7.0', () => expectCluster('0.7.0', 'killed'));
 
   longOnly(describe)('in every state', () => {
     it.each(SAMPLES.flatMap((sample) => ['stopped', 'killed'].map((state) => [sample, state] as const)))(

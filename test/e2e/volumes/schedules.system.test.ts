@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import type { ScheduleView } from '../../../src/api/admin.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { temporaryDirectory } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
@@ -25,39 +26,42 @@ daemonTest('a snapshot schedule runs by itself, prunes, and has events', async (
   expect(await request('listSchedules')).toEqual([]);
 });
 
-daemonTest('a backup schedule prunes only its own backups, and writes nothing while its mount is missing', async () => {
-  const { request } = admin();
-  const directory = temporaryDirectory();
-  const [target, image, copy] = ['target', 'image', 'copy'].map((name) => join(directory, name)) as [
-    string,
-    string,
-    string,
-  ];
-  writeFileSync(image, randomBytes(1 << 20));
-  await cluster().json('volume', 'import', '--format', 'raw', image, 'db');
-  await request('labelVolume', { name: 'db', body: { backup: 'yes' } });
-  const manual = await request('createBackup', { body: { volume: 'db', target } });
-  const options = ['--label', 'backup=yes', '--cron', '@yearly', '--keep', '1', '--to', target];
-  await cluster().json('schedule', 'create', 'nightly', ...options);
-  expect(await runSchedule(request, 'nightly')).toMatchObject({ ok: true, succeeded: 1, pruned: 0 });
-  const second = await runSchedule(request, 'nightly');
-  expect(second).toMatchObject({ ok: true, succeeded: 1, pruned: 1 });
-  const { backups } = await request('listBackups', { query: { target } });
-  expect(backups).toMatchObject([{ id: manual.id }, { schedule: { name: 'nightly', run: second.startedAt } }]);
-  await request('restoreBackup', { body: { target, id: backups[1]!.id, name: 'restored' } });
-  await cluster().json('volume', 'export', '--format', 'raw', 'restored', copy);
-  expect(readFileSync(copy).equals(readFileSync(image))).toBe(true);
+longOnly(daemonTest)(
+  'a backup schedule prunes only its own backups, and writes nothing while its mount is missing',
+  async () => {
+    const { request } = admin();
+    const directory = temporaryDirectory();
+    const [target, image, copy] = ['target', 'image', 'copy'].map((name) => join(directory, name)) as [
+      string,
+      string,
+      string,
+    ];
+    writeFileSync(image, randomBytes(1 << 20));
+    await cluster().json('volume', 'import', '--format', 'raw', image, 'db');
+    await request('labelVolume', { name: 'db', body: { backup: 'yes' } });
+    const manual = await request('createBackup', { body: { volume: 'db', target } });
+    const options = ['--label', 'backup=yes', '--cron', '@yearly', '--keep', '1', '--to', target];
+    await cluster().json('schedule', 'create', 'nightly', ...options);
+    expect(await runSchedule(request, 'nightly')).toMatchObject({ ok: true, succeeded: 1, pruned: 0 });
+    const second = await runSchedule(request, 'nightly');
+    expect(second).toMatchObject({ ok: true, succeeded: 1, pruned: 1 });
+    const { backups } = await request('listBackups', { query: { target } });
+    expect(backups).toMatchObject([{ id: manual.id }, { schedule: { name: 'nightly', run: second.startedAt } }]);
+    await request('restoreBackup', { body: { target, id: backups[1]!.id, name: 'restored' } });
+    await cluster().json('volume', 'export', '--format', 'raw', 'restored', copy);
+    expect(readFileSync(copy).equals(readFileSync(image))).toBe(true);
 
-  renameSync(target, `${target}.away`);
-  mkdirSync(target);
-  const { status, stdout } = await cluster().cli(['schedule', 'run', 'nightly']);
-  expect(status).toBe(1);
-  expect(JSON.parse(stdout) as ScheduleView).toMatchObject({
-    lastSuccessAt: second.finishedAt,
-    lastRun: { failures: [{ error: { message: `node n1: the target ${target} is missing or empty` } }] },
-  });
-  expect(readdirSync(target)).toEqual([]);
-});
+    renameSync(target, `${target}.away`);
+    mkdirSync(target);
+    const { status, stdout } = await cluster().cli(['schedule', 'run', 'nightly']);
+    expect(status).toBe(1);
+    expect(JSON.parse(stdout) as ScheduleView).toMatchObject({
+      lastSuccessAt: second.finishedAt,
+      lastRun: { failures: [{ error: { message: `node n1: the target ${target} is missing or empty` } }] },
+    });
+    expect(readdirSync(target)).toEqual([]);
+  },
+);
 
 daemonTest('credentials in a target reach neither the response nor the log', async () => {
   const { request } = admin();

@@ -3,6 +3,7 @@
  * path for short uploads.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
+import { longOnly } from '../../support/long-only.ts';
 import type { Request, RequestHeaders } from './client.ts';
 import { newTenants, type Tenants } from './tenants.ts';
 import { newWorld } from './world.ts';
@@ -145,16 +146,19 @@ it('a container with only expired objects can be removed before the sweep', asyn
   expect((await send('DELETE', 'demo/empty')).status).toBe(204);
 });
 
-it("the removal of a container with only expired objects does not depend on another container's backlog", async () => {
-  const upload = (path: string, seconds: string) =>
-    send('PUT', `demo/${path}`, { headers: { 'x-delete-after': seconds }, body: '' });
-  for (let index = 0; index < 1000; index++) await upload(`box/${index}`, '5');
-  for (let index = 0; index < 101; index++) await upload(`empty/${index}`, '9');
-  tenants.clock.advance(9000);
-  expect((await send('DELETE', 'demo/empty')).status).toBe(204);
-});
+longOnly(it)(
+  "the removal of a container with only expired objects does not depend on another container's backlog",
+  async () => {
+    const upload = (path: string, seconds: string) =>
+      send('PUT', `demo/${path}`, { headers: { 'x-delete-after': seconds }, body: '' });
+    for (let index = 0; index < 1000; index++) await upload(`box/${index}`, '5');
+    for (let index = 0; index < 101; index++) await upload(`empty/${index}`, '9');
+    tenants.clock.advance(9000);
+    expect((await send('DELETE', 'demo/empty')).status).toBe(204);
+  },
+);
 
-it('the removal of a container sweeps at most 1,000 expired objects', async () => {
+longOnly(it)('the removal of a container sweeps at most 1,000 expired objects', async () => {
   for (let index = 0; index < 1001; index++)
     await send('PUT', `demo/empty/${index}`, { headers: { 'x-delete-after': '5' }, body: '' });
   tenants.clock.advance(5000);

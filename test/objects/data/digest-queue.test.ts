@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { digestOf } from '../../../src/objects/core/hashes.ts';
 import { DigestQueue, type DigestRequest } from '../../../src/objects/data/digest-queue.ts';
 import { Md5 } from '../../../src/objects/data/md5.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 const KIB = 1024;
 const BYTES = randomBytes(2048 * KIB);
@@ -64,7 +65,7 @@ it('refuses a block after one that ends within a unit', () => {
   expect(() => resultsOf([blockOf(1, 0, 65), blockOf(1, 65, 129)])).toThrow(/only the last block/);
 });
 
-it('encodes a length of more than 32 bits', () => {
+longOnly(it)('encodes a length of more than 32 bits', () => {
   const [ours, reference] = [new Md5(), createHash('md5')];
   for (let bytes = 0; bytes <= 2 ** 29; bytes += BYTES.byteLength) {
     ours.update(BYTES);

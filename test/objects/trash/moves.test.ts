@@ -1,6 +1,7 @@
 /** What moves within a bucket cost, and what the trash keeps and purges of moved and deleted files. */
 import { describe, expect, it } from 'vitest';
 import { MAX_FREE_MOVES } from '../../../src/objects/index/move-links.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { BOX, HOUR_MS, newTrash } from './fixture.ts';
 
 describe('a move', () => {
@@ -106,7 +107,7 @@ describe('a deleted file', () => {
     expect([await read('team/a'), await read('team/b')]).toEqual(['racing', 404]);
   });
 
-  it('is listed once for each deletion of its name, on any number of pages', async () => {
+  longOnly(it)('is listed once for each deletion of its name, on any number of pages', async () => {
     const { put, remove, deleted, empty, keyLetters, table } = await newTrash();
     for (let count = 0; count < 210; count++) await put('a', '').then(() => remove('a'));
     expect(await deleted()).toHaveLength(210);

@@ -1,6 +1,7 @@
 /** Deleted files and earlier times follow a renamed folder. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Authentication } from '../../../src/objects/auth/authentication.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { newTrash } from './fixture.ts';
 
 async function start() {
@@ -179,7 +180,7 @@ describe('a restore of an earlier time', () => {
     expect([await read('team/P/x'), await read('P/x')]).toEqual(['redacted', 404]);
   });
 
-  it('pages through a large folder', async () => {
+  longOnly(it)('pages through a large folder', async () => {
     const { put, rename, moment, restore } = await start();
     const names = Array.from({ length: 140 }, (_, index) => `P/${index}`);
     await Promise.all(names.map((name) => put(name, 'good')));

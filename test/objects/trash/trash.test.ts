@@ -1,6 +1,7 @@
 /** The trash of a bucket, through its HTTP API. */
 import { describe, expect, it, vi } from 'vitest';
 import { encodeLifecycle, type LifecycleRule } from '../../../src/objects/lifecycle/rules.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { BOX, HOUR_MS, newTrash } from './fixture.ts';
 
 const rules = (rule: Partial<LifecycleRule>) =>
@@ -98,7 +99,7 @@ describe('the list', () => {
     for (const path of ['/box?trash', '/box?trash=list', '?usage']) expect((await other('GET', path)).status).toBe(403);
   });
 
-  it('pages through many names and through one name with many versions', async () => {
+  longOnly(it)('pages through many names and through one name with many versions', async () => {
     const { put, objects, table, deleted, call, all, restore, empty, read, moment, keyLetters } = await newTrash();
     const names = ['a', ...Array.from({ length: 140 }, (_, each) => `d/${100 + each}`), 'e'];
     const remove = (name: string) => objects.remove({ ...BOX, name, conditions: {} });

@@ -2,12 +2,13 @@
 import { expect, it } from 'vitest';
 import { type DamageCommand, DamageRecord } from '../../../src/objects/damage/record.ts';
 import { MAX_DAMAGE_ENTRIES } from '../../../src/registry/health/damage.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { generation, hashOf, RegistryHarness } from '../harness.ts';
 
 const sha256 = hashOf('right');
 const block = (index: number) => ({ generation: generation(2 ** 50), index, sha256, failedDigest: null });
 
-it('gives up only healed blocks when it is full, and still announces each healing', async () => {
+longOnly(it)('gives up only healed blocks when it is full, and still announces each healing', async () => {
   const harness = new RegistryHarness();
   harness.startNode('n1');
   harness.do({ type: 'raiseLevel', level: 5 });

@@ -7,6 +7,7 @@ import { Applier } from '../../../src/raft/applier.ts';
 import type { Entry } from '../../../src/raft/index.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { entriesOf, life } from '../harness.ts';
 import { arrival, forgetting, INVITE, placement, redemption, removal, start, WorkerHarness } from './workers.ts';
 
@@ -16,42 +17,45 @@ function withForgotten(name: string): WorkerHarness {
   return harness;
 }
 
-it('keeps the state of Raft and the registry bounded over 5,000 workers, and skips their late commands', () => {
-  const registry = new Registry();
-  const applier = new Applier(registry);
-  const stored = new Map<string, Uint8Array>();
-  let [index, sequence] = [0, 0];
-  const apply = (clientId: string, command: Command, number = ++sequence) => {
-    const session = { clientId, session: 1, sequence: number, acknowledged: number };
-    const outcome = applier.apply({ index: ++index, term: 1, data: encodeCommand(command), ...session } as Entry);
-    for (const [key, value] of applier.takeChanges()) {
-      if (value === null) stored.delete(key);
-      else stored.set(key, value);
+longOnly(it)(
+  'keeps the state of Raft and the registry bounded over 5,000 workers, and skips their late commands',
+  () => {
+    const registry = new Registry();
+    const applier = new Applier(registry);
+    const stored = new Map<string, Uint8Array>();
+    let [index, sequence] = [0, 0];
+    const apply = (clientId: string, command: Command, number = ++sequence) => {
+      const session = { clientId, session: 1, sequence: number, acknowledged: number };
+      const outcome = applier.apply({ index: ++index, term: 1, data: encodeCommand(command), ...session } as Entry);
+      for (const [key, value] of applier.takeChanges()) {
+        if (value === null) stored.delete(key);
+        else stored.set(key, value);
+      }
+      return outcome.kind;
+    };
+    apply('a', start('a'));
+    apply('a', { type: 'raiseLevel', level: LATEST_LEVEL });
+    const names = Array.from({ length: 5000 }, (_, number) => `worker${number}`);
+    for (const name of names) {
+      apply('a', INVITE);
+      apply('a', redemption(name));
+      apply(name, placement(name, false), 1);
+      apply(name, start(name), 2);
+      apply('a', removal(name));
+      apply('a', forgetting(name));
     }
-    return outcome.kind;
-  };
-  apply('a', start('a'));
-  apply('a', { type: 'raiseLevel', level: LATEST_LEVEL });
-  const names = Array.from({ length: 5000 }, (_, number) => `worker${number}`);
-  for (const name of names) {
-    apply('a', INVITE);
-    apply('a', redemption(name));
-    apply(name, placement(name, false), 1);
-    apply(name, start(name), 2);
-    apply('a', removal(name));
-    apply('a', forgetting(name));
-  }
-  const others = [...stored.keys()].filter((key) => !key.startsWith('u/b/') && !key.startsWith('r/a/'));
-  expect(others.sort()).toEqual(['c/a', 'u/c', 'u/n/a']);
-  expect([...stored].reduce((sum, [key, value]) => sum + key.length + value.byteLength, 0)).toBeLessThan(360_000);
+    const others = [...stored.keys()].filter((key) => !key.startsWith('u/b/') && !key.startsWith('r/a/'));
+    expect(others.sort()).toEqual(['c/a', 'u/c', 'u/n/a']);
+    expect([...stored].reduce((sum, [key, value]) => sum + key.length + value.byteLength, 0)).toBeLessThan(360_000);
 
-  const reloaded = new Registry();
-  reloaded.load(registry.entries());
-  expect(names.filter((name) => !reloaded.wasRemoved(name) || !reloaded.isForgottenPeer(`peer${name}`))).toEqual([]);
-  expect(names.filter((name) => reloaded.wasRemoved(`${name}x`))).toEqual([]);
-  expect(apply(names[0]!, INVITE, 3)).toBe('superseded');
-  expect(stored.has(`c/${names[0]}`)).toBe(false);
-});
+    const reloaded = new Registry();
+    reloaded.load(registry.entries());
+    expect(names.filter((name) => !reloaded.wasRemoved(name) || !reloaded.isForgottenPeer(`peer${name}`))).toEqual([]);
+    expect(names.filter((name) => reloaded.wasRemoved(`${name}x`))).toEqual([]);
+    expect(apply(names[0]!, INVITE, 3)).toBe('superseded');
+    expect(stored.has(`c/${names[0]}`)).toBe(false);
+  },
+);
 
 it('keeps the format of the filter', () => {
   const bitsOf = (entry: string) =>

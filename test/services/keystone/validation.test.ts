@@ -12,6 +12,7 @@ import { proxyFor } from '../../../src/sockets/proxy.ts';
 import type { Transport } from '../../../src/sockets/transport.ts';
 import { TestClock } from '../../objects/support.ts';
 import { keystoneTime, PROJECT, rolesNamed, tokenDocument } from '../../support/keystone-token.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { fernetToken, HOME, SETTINGS, setUp } from './site.ts';
 
 it('sends Keystone nothing but tokens of its own two forms', async () => {
@@ -114,16 +115,20 @@ it('bounds the validations of invented tokens, and renews a known token beside t
   expect(new Set(await Promise.all(flood))).toEqual(new Set([401]));
 });
 
-it('forgets the oldest refusal, but no grant, when invented tokens fill the cache', { timeout: 60_000 }, async () => {
-  const { nodes, issue, keystone } = await setUp();
-  const { validations } = nodes[0]!.tokens;
-  const known = issue();
-  await validations.verdictOn(known);
-  for (let place = 0; place <= MAX_CACHED; place++) await validations.verdictOn(fernetToken(1000 + place));
-  keystone.mockClear();
-  for (const token of [known, fernetToken(1001), fernetToken(1000)]) await validations.verdictOn(token);
-  expect(keystone.mock.calls).toEqual([[fernetToken(1000)]]);
-});
+longOnly(it)(
+  'forgets the oldest refusal, but no grant, when invented tokens fill the cache',
+  { timeout: 60_000 },
+  async () => {
+    const { nodes, issue, keystone } = await setUp();
+    const { validations } = nodes[0]!.tokens;
+    const known = issue();
+    await validations.verdictOn(known);
+    for (let place = 0; place <= MAX_CACHED; place++) await validations.verdictOn(fernetToken(1000 + place));
+    keystone.mockClear();
+    for (const token of [known, fernetToken(1001), fernetToken(1000)]) await validations.verdictOn(token);
+    expect(keystone.mock.calls).toEqual([[fernetToken(1000)]]);
+  },
+);
 
 it('checks the URL while no client sends a token', async () => {
   const { nodes, keystone, clock } = await setUp();

@@ -7,6 +7,7 @@ import { encodeStatusRecord } from '../../../src/cluster/status-records/status-r
 import type { Command } from '../../../src/registry/index.ts';
 import { RemovedNodeSweeper, sweeperMethods } from '../../../src/services/nodes/removed-node-sweeper.ts';
 import { arrival, INVITE, redemption, removal, start, WorkerHarness } from '../../registry/nodes/workers.ts';
+import { longOnly } from '../../support/long-only.ts';
 
 function leader() {
   const harness = new WorkerHarness();
@@ -51,7 +52,7 @@ function leader() {
   };
 }
 
-it('leaves nothing of 2,000 workers, and keeps the records of a member and of a former voter', async () => {
+longOnly(it)('leaves nothing of 2,000 workers, and keeps the records of a member and of a former voter', async () => {
   const { harness, addRemovedWorker, write, sweep, left } = leader();
   harness.run(...arrival('member'), INVITE, redemption('voter'), start('voter'), removal('voter'));
   harness.run(INVITE, redemption('unstarted'), removal('unstarted'));

@@ -1,7 +1,6 @@
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { filesBelow } from '../../../chaos/process/store-files.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { checksum, nbdsh, qemuIo, tryQemuIo } from '../support/clients.ts';
 import { type ClusterStatus, shareCluster, type VolumeInfo } from '../support/cluster.ts';
@@ -266,7 +265,7 @@ for what in [lambda: h.pwrite(b'x' * 512, 0), lambda: h.zero(512, 0), lambda: h.
     expect(await checksum(uri('eleven'))).toBe(before);
   });
 
-  longOnly(it)('8: block maps are unchanged after a restart', async () => {
+  it('8: block maps are unchanged after a restart', async () => {
     const shown = async () => {
       const volumes = await cluster().json<VolumeInfo[]>('volume', 'ls');
       const maps: [string, string, string][] = [];

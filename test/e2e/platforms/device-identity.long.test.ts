@@ -21,7 +21,6 @@ import { systemClock } from '../../../src/daemon/clock.ts';
 import { publish, unpublish } from '../../../src/integrations/csi/target-mounts.ts';
 import { installProvider } from '../../../src/integrations/ganeti/install.ts';
 import { openHostDevices } from '../../../src/integrations/host-device/host-devices.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { startCluster } from '../support/cluster.ts';
 import { daemonTest } from '../support/daemon-test.ts';
@@ -85,7 +84,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     expect(foreign.isIntact()).toBe(true);
   });
 
-  longOnly(daemonTest)('stays mapped while a process of another namespace uses its files', async () => {
+  daemonTest('stays mapped while a process of another namespace uses its files', async () => {
     const { host, expectNothingLeft } = await startHost();
     const path = join(host.home, 'mount');
     await host.createVolume('files', 'blank');
@@ -100,7 +99,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)('stays mapped while another namespace has its own mount at the path or below', async () => {
+  daemonTest('stays mapped while another namespace has its own mount at the path or below', async () => {
     const { host, expectNothingLeft } = await startHost();
     const path = join(host.home, 'mount');
     await host.createVolume('files', 'blank');
@@ -119,7 +118,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     }
   });
 
-  longOnly(daemonTest)('keeps its mount in a namespace that has one of its files only in memory', async () => {
+  daemonTest('keeps its mount in a namespace that has one of its files only in memory', async () => {
     const { host, expectNothingLeft } = await startHost();
     const path = join(host.home, 'mount');
     await host.createVolume('files', 'blank');
@@ -139,7 +138,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)('has one device after twenty maps and unmaps at once, and then none', async () => {
+  daemonTest('has one device after twenty maps and unmaps at once, and then none', async () => {
     const { host, volume, devices, expectNothingLeft } = await startHost();
     const request = { ...volume, readOnly: false };
     await devices.attach(request);
@@ -151,7 +150,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)('loses the device of a helper that died before it wrote its record', async () => {
+  daemonTest('loses the device of a helper that died before it wrote its record', async () => {
     const { host, volume, map, expectNothingLeft } = await startHost();
     await map();
     await host.killHelper(volume);
@@ -163,7 +162,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)('ignores a record of an earlier boot, whose pid and sequence number are in use', async () => {
+  daemonTest('ignores a record of an earlier boot, whose pid and sequence number are in use', async () => {
     const { host, volume, map, expectNothingLeft } = await startHost();
     await map();
     const record = readFileSync(join(host.directory, volume.id));
@@ -181,7 +180,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)('keeps its number during a use, and is not used after it has lost it', async () => {
+  daemonTest('keeps its number during a use, and is not used after it has lost it', async () => {
     const { host, volume, devices, map, expectNothingLeft } = await startHost();
     const device = await map();
     await devices.use(volume.id, device, async () => {
@@ -192,7 +191,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expect(devices.use(volume.id, device, async () => undefined)).rejects.toMatchObject({ code: 'unavailable' });
   });
 
-  longOnly(daemonTest)('loses the mount of a dead helper at its unmap, also after another map', async () => {
+  daemonTest('loses the mount of a dead helper at its unmap, also after another map', async () => {
     const { host, expectNothingLeft } = await startHost();
     const path = join(host.home, 'mount');
     const files = await host.createVolume('files', 'blank');
@@ -205,7 +204,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)('gets a new view and publication with the successor of a dead helper', async () => {
+  daemonTest('gets a new view and publication with the successor of a dead helper', async () => {
     const { host, volume, devices, map, expectNothingLeft } = await startHost();
     const target = { kind: 'device', path: join(host.home, 'target'), readOnly: true, exclusive: false } as const;
     atTestEnd(() => unpublish(target.path));
@@ -223,27 +222,24 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     await expectNothingLeft();
   });
 
-  longOnly(daemonTest)(
-    "is checked by Ganeti's attach, and removed by its detach after the helper has died",
-    async () => {
-      const { cluster, host, volume, map, expectNothingLeft } = await startHost();
-      await cluster.json('volume', 'label', 'disk', 'ganeti.volume=d');
-      const provider = installProvider(host.home, cluster.node('n1').adminSocket);
-      const environment = { VOL_NAME: 'd', ARCHIPELAGO_MAPPED: host.directory };
-      const call = async (action: string) => (await run(join(provider, action), [], { environment })).split('\n')[0]!;
-      const device = await map(await previousLauncher());
-      await host.startContainer();
-      await run('losetup', ['--detach', device]);
-      const foreign = await reuseNumber(host, volume);
-      expect(await host.markOn(await call('attach'))).toBe('disk');
-      await host.killHelper(volume);
-      await call('detach');
-      await expectNothingLeft();
-      expect(foreign.isIntact()).toBe(true);
-    },
-  );
+  daemonTest("is checked by Ganeti's attach, and removed by its detach after the helper has died", async () => {
+    const { cluster, host, volume, map, expectNothingLeft } = await startHost();
+    await cluster.json('volume', 'label', 'disk', 'ganeti.volume=d');
+    const provider = installProvider(host.home, cluster.node('n1').adminSocket);
+    const environment = { VOL_NAME: 'd', ARCHIPELAGO_MAPPED: host.directory };
+    const call = async (action: string) => (await run(join(provider, action), [], { environment })).split('\n')[0]!;
+    const device = await map(await previousLauncher());
+    await host.startContainer();
+    await run('losetup', ['--detach', device]);
+    const foreign = await reuseNumber(host, volume);
+    expect(await host.markOn(await call('attach'))).toBe('disk');
+    await host.killHelper(volume);
+    await call('detach');
+    await expectNothingLeft();
+    expect(foreign.isIntact()).toBe(true);
+  });
 
-  longOnly(daemonTest)('with a record of version 0.6.0 is unmapped, with its helper running or dead', async () => {
+  daemonTest('with a record of version 0.6.0 is unmapped, with its helper running or dead', async () => {
     const started = await startHost();
     const { host, volume, map, expectNothingLeft } = started;
     for (const kept of [true, false]) {
@@ -257,7 +253,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'setfacl'])('a mapped volume'
     }
   });
 
-  longOnly(daemonTest)('is listed and unmapped by the previous release, with its helper running or dead', async () => {
+  daemonTest('is listed and unmapped by the previous release, with its helper running or dead', async () => {
     const { host, volume, map, expectNothingLeft } = await startHost();
     const launcher = await previousLauncher();
     for (const kept of [true, false]) {

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { readRecord } from '../../../src/integrations/host-device/record.ts';
 import { NbdClient } from '../../../src/nbd/client.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { qemuIo, temporaryDirectory, tryQemuIo } from '../support/clients.ts';
 import { shareCluster } from '../support/cluster.ts';
@@ -54,7 +53,7 @@ requireTools(['root', 'perl', 'losetup', 'mke2fs', 'qemu-io'])('a mapped volume 
     await qemuIo(await here.volume(...map), 'read -P 2 1M 4k', 'write -P 3 1M 4k');
   });
 
-  longOnly(it)('protects a mount across a restart of its node, until it is unmapped', async () => {
+  it('protects a mount across a restart of its node, until it is unmapped', async () => {
     const [here] = hosts();
     const { id } = await cluster().createVolume('mounted', '128M');
     const [path, uri] = [temporaryDirectory(), cluster().uri('mounted', 'n1')];

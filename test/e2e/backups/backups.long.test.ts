@@ -10,7 +10,6 @@ import { removeBackups } from '../../../src/backup/prune/remove.ts';
 import { restoreBackup } from '../../../src/backup/restore.ts';
 import { withTarget } from '../../../src/backup/target/target.ts';
 import { expectTargetContract } from '../../contract/backup-target.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ROOT } from '../../tiers.ts';
 import { backupsAt, MIB } from '../support/backups.ts';
@@ -158,7 +157,7 @@ daemonTest('names a damaged chunk, fails the restore, and sends the chunk again'
   await restore();
 });
 
-longOnly(daemonTest)('uses a bucket with the AWS settings of the user, and shows nothing to tenants', async () => {
+daemonTest('uses a bucket with the AWS settings of the user, and shows nothing to tenants', async () => {
   const { api, context, fill, hash, snapshots } = start();
   const { run, sdk, endpoint, user } = await s3Account(cluster(), 'anna');
   await sdk.createBucket({ Bucket: 'vault' });

@@ -3,7 +3,6 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { it } from 'vitest';
 import { STALLING_DISK_TOOLS } from '../../../chaos/process/stalling-disk.ts';
 import { Prng } from '../../../src/base/index.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { PAGE, PAGES, StallingNode } from '../support/stalls.ts';
 
@@ -46,7 +45,7 @@ requireTools([...STALLING_DISK_TOOLS, 'mkfs.xfs'])('a stalled disk of a director
   });
 
   for (const type of ['ext4', 'xfs'] as const)
-    longOnly(it)(`delays no read of a hole in 25 stalls of ${type}`, { timeout: 1_800_000 }, async () => {
+    it(`delays no read of a hole in 25 stalls of ${type}`, { timeout: 1_800_000 }, async () => {
       const node = await start(type);
       const random = new Prng(1);
       for (let count = 0; count < 25; count++) await (count % 5 === 0 ? stallAfterMount : stallUnderLoad)(node, random);

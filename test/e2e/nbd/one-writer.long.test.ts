@@ -5,7 +5,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { parseNbdUri } from '../../../src/nbd/uri.ts';
-import { longOnly } from '../../support/long-only.ts';
 import { requireTools } from '../../support/tools.ts';
 import { checksum, nbdsh, qemuIo, temporaryDirectory } from '../support/clients.ts';
 import { shareCluster, startCluster } from '../support/cluster.ts';
@@ -161,7 +160,7 @@ withTools('one writer', () => {
     expect(await checksum(uri)).toBe((await run('sha256sum', [file])).slice(0, 64));
   });
 
-  longOnly(daemonTest)('the guard refuses a second guest after its wait, and the idle one continues', async () => {
+  daemonTest('the guard refuses a second guest after its wait, and the idle one continues', async () => {
     const { guest, uri } = await runningGuest('n2');
     expect([await (await startGuest(uri)).write(2), await guest.write(3)]).toEqual([REFUSED, 'ok']);
   });
@@ -169,7 +168,7 @@ withTools('one writer', () => {
 
 withTools('one writer, after a crash', () => {
   for (const transport of ['a Unix socket', 'TCP']) {
-    const test = transport === 'TCP' ? daemonTest : longOnly(daemonTest);
+    const test = transport === 'TCP' ? daemonTest : daemonTest;
     test(`on ${transport}, a writer and an outdated client stay what they are across a crash of their node`, async () => {
       const cluster = await startCluster({ nodes: 1 });
       const port = transport === 'TCP' ? await serveTcp(cluster, 'n1') : null;
