@@ -119,7 +119,7 @@ function keepVersions(
   const old = new OldVersions(step, key);
   const deletion = stored === null && {
     ...deletionFields(step, state, old.get(old.history.marker), cause === 'move'),
-    ...bucketReadersField(step, parts.clock, key, before),
+    ...bucketReadersField(step, parts.clock, state),
     ...(typeof cause === 'object' && { deletion: deletionOf(cause, key.name) }),
   };
   const isEnabled = container?.versioning === 'enabled';

@@ -12,12 +12,17 @@ import { type BucketAccess, readersOfObject } from './reader-list.ts';
 /** Keeps a marker below 1 KiB. Further readers count as new. */
 const MAX_RECORDED = 100;
 
-type Settings = Omit<BucketAccess, 'find'>;
+interface Settings extends Omit<BucketAccess, 'find'> {
+  readonly policyRevision: string | undefined;
+}
+
 type Reader = Pick<ListedReader, 'kind' | 'name' | 'limits'>;
 
 /** Returns the empty text for an object without such readers. */
 export function recordBucketReaders(bucket: Settings, name: string, attributes?: ObjectAttributes): string {
-  const digests = new Set(readersOf(bucket, name, attributes).map((reader) => digestOf(reader, rightOf(reader))));
+  const digests = new Set(
+    readersOf(bucket, name, attributes).map((reader) => digestOf(bucket, reader, rightOf(reader))),
+  );
   return [...digests].slice(0, MAX_RECORDED).join();
 }
 
@@ -26,7 +31,8 @@ export function addsBucketReader(record: string, bucket: Settings, name: string,
   const recorded = new Set(record.split(','));
   const isCovered = (reader: ListedReader) =>
     [reader, { ...reader, limits: [] }, { kind: 'anyone', name: '' } as const].some(
-      (wider) => recorded.has(digestOf(wider, 'read')) || recorded.has(digestOf(wider, rightOf(reader))),
+      (wider) =>
+        recorded.has(digestOf(bucket, wider, 'read')) || recorded.has(digestOf(bucket, wider, rightOf(reader))),
     );
   return !readersOf(bucket, name, { tags: attributes?.tags ?? [] }).every(isCovered);
 }
@@ -40,5 +46,8 @@ function readersOf(bucket: Settings, name: string, attributes: ObjectAttributes 
 
 const rightOf = ({ rights }: ListedReader) => (rights.includes('read') ? 'read' : 'list');
 
-const digestOf = ({ kind, name, limits = [] }: Reader, right: 'read' | 'list'): string =>
-  hash('sha256', JSON.stringify([right, kind, name, limits]), 'base64url').slice(0, 8);
+/** A limit has the keys of a condition but not its values, so it holds only for the same policy. */
+function digestOf({ policyRevision }: Settings, { kind, name, limits = [] }: Reader, right: 'read' | 'list'): string {
+  const revision = limits.some((limit) => limit.kind === 'condition') ? [policyRevision] : [];
+  return hash('sha256', JSON.stringify([right, kind, name, limits, ...revision]), 'base64url').slice(0, 8);
+}

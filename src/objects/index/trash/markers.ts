@@ -12,10 +12,16 @@ import { bucketAccess } from '../sharing/arrivals.ts';
 import { shareKeysOf } from '../sharing/share-steps.ts';
 import type { Step } from '../step.ts';
 
+interface DeletedName {
+  readonly key: ObjectKey;
+  readonly container: ContainerRecord | null;
+  readonly before: ObjectRecord | null;
+}
+
 /** `covered` is the marker of a name that is deleted already. The newest marker thus describes the real deletion. */
 export function deletionFields(
   step: Step,
-  { key, container }: { readonly key: ObjectKey; readonly container: ContainerRecord | null },
+  { key, container }: Omit<DeletedName, 'before'>,
   covered: ObjectRecord | null,
   isMove: boolean,
 ): DeletionFields {
@@ -24,11 +30,12 @@ export function deletionFields(
   return { ...(isMoved && { isMoved }), ...(sharedPath && { sharedPath }), ...(readers && { readers }) };
 }
 
-/** Returns the field for the marker of `object`. A name without an object has had no readers. */
-export function bucketReadersField(step: Step, clock: Clock, key: ObjectKey, object: ObjectRecord | null) {
-  if (object === null || !step.supports('unaskedReaders')) return {};
+/** Returns the field for the marker of `before`. A name without an object has had no readers. */
+export function bucketReadersField(step: Step, clock: Clock, { key, container, before }: DeletedName) {
+  if (before === null || !step.supports('unaskedReaders')) return {};
   try {
-    const bucketReaders = recordBucketReaders(bucketAccess(step, clock, key), key.name, object.attributes);
+    const bucket = { ...bucketAccess(step, clock, key), policyRevision: container?.configurations?.policy };
+    const bucketReaders = recordBucketReaders(bucket, key.name, before.attributes);
     return bucketReaders === '' ? {} : { bucketReaders };
   } catch (error) {
     // A lost policy closes the bucket, and must not stop the expiry of its objects.

@@ -13,6 +13,7 @@ export async function gainsBucketReader(context: ObjectContext, { bucketReaders 
   const bucket = {
     ...{ account: resource.account, container: resource.container, wallMs, hasAdminShares: true },
     ...{ accountHeaders: {}, containerHeaders: found.container?.headers ?? {}, policy: found.policy },
+    policyRevision: found.container?.configurations?.policy,
   };
   if (!addsBucketReader(bucketReaders, bucket, to, found.object?.attributes)) return false;
   // Below that level no marker has a record, and each restore in a public bucket would be skipped.
