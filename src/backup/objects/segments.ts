@@ -11,21 +11,21 @@ const MANIFEST = { depth: 10, bytes: 16 << 20, segments: 100_000 };
 const manifestSchema = z.array(z.object({ name: z.string().optional() }));
 
 /** A large object is unreadable without its segments, which keep their names. */
-export async function findSegments(manifests: Rows, stored: StoredObjects): Promise<KeyRange[]> {
+export async function findSegments(
+  manifests: Rows,
+  stored: StoredObjects,
+  limit = MANIFEST.segments,
+): Promise<KeyRange[]> {
   const found = new Map<string, KeyRange>();
   let rows = manifests;
   for (let depth = 0; depth < MANIFEST.depth; depth++) {
     const added: KeyRange[] = [];
     for await (const range of segmentRanges(rows, stored)) {
       if (!found.has(range.to)) added.push(range);
-      if (found.set(range.to, range).size > MANIFEST.segments)
-        throw new ArchipelagoError(
-          'invalid-argument',
-          `the object or folder has more than ${MANIFEST.segments} segments`,
-          {
-            hint: 'restore its bucket, and those of its segments',
-          },
-        );
+      if (found.set(range.to, range).size > limit)
+        throw new ArchipelagoError('invalid-argument', `the object or folder has more than ${limit} segments`, {
+          hint: 'restore its bucket',
+        });
     }
     rows = stored.rows(added);
   }

@@ -23,12 +23,7 @@ export async function select(request: ObjectRestoreRequest, stored: StoredObject
     return [{ scope: { level: 'account' }, rows: stored.rows(accounts.map((account) => rangeBelow(`${account}\0`))) }];
   const key = { account: accounts[0] ?? '', container: bucket.name, name: object?.name ?? '' };
   const newBucket = bucket.newName;
-  if (object === undefined) {
-    await expectAny(stored.rows([rangeOf(key)]), `bucket ${pathOf(key)}`);
-    return [
-      { scope: { level: 'bucket', newBucket }, rows: stored.rows([...parentsOf(key), rangeBelow(sortKeyOf(key))]) },
-    ];
-  }
+  if (object === undefined) return selectBucket(key, newBucket, stored);
   const { name: from, newName: to = from, versionId } = object;
   if (object.isRecursive) return selectFolder(key, to, newBucket, stored);
   if (versionId === undefined && (await isFolder(key, stored)))
@@ -46,6 +41,22 @@ export async function select(request: ObjectRestoreRequest, stored: StoredObject
   return [
     { scope: { level: 'object' }, rows: stored.rows(segments) },
     { scope: { level: 'object', newBucket, renamedObject }, rows: read([...parentsOf(key), rangeOf(key)]) },
+  ];
+}
+
+async function selectBucket(
+  key: ObjectKey,
+  newBucket: string | undefined,
+  stored: StoredObjects,
+): Promise<Selection[]> {
+  await expectAny(stored.rows([rangeOf(key)]), `bucket ${pathOf(key)}`);
+  const content = rangeBelow(sortKeyOf(key));
+  const segments = await findSegments(stored.rows([content]), stored, Number.POSITIVE_INFINITY);
+  const isInPlace = (newBucket ?? key.container) === key.container;
+  const outside = segments.filter(({ from }) => !isInPlace || !includesKey(content, from));
+  return [
+    { scope: { level: 'object' }, rows: stored.rows(outside) },
+    { scope: { level: 'bucket', newBucket }, rows: stored.rows([...parentsOf(key), content]) },
   ];
 }
 
