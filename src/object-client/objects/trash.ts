@@ -309,7 +309,7 @@ function skipError(location: ObjectLocation, { name, reason, path }: Skipped): A
       path === ''
         ? [
             'conflict',
-            'an ACL or the policy of its bucket admits readers that it may have lacked at its deletion',
+            'an ACL or a policy admits readers that it may have lacked at its deletion',
             [cliOnly('see `archipelago share ls`; revoke that access, or pass --expose')],
           ]
         : [

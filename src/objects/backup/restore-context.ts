@@ -1,6 +1,7 @@
 /** What the parts of one restore share: its options, and its report. */
 import type { IndexCaller } from '../calls.ts';
 import type { ObjectKey } from '../core/keys.ts';
+import type { CurrentManifests } from '../manifest-twins.ts';
 import type { AccessFilter, CopyOptions } from './access.ts';
 
 interface Counts {
@@ -28,6 +29,8 @@ export interface RestoreContext {
   };
   /** Returns the class to restore into, or null if the cluster lacks the recorded one. */
   chooseClass(recorded: string): string | null;
+  /** Returns the large objects that the account had before the restore wrote its first one. */
+  currentManifests(account: string): Promise<CurrentManifests>;
   report(list: ReportList, key: ObjectKey, problem: string): void;
   /** Whether the access that the account and its existing buckets lack counts as revoked. */
   keepsRevocations(account: string): boolean;

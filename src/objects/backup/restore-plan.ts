@@ -1,5 +1,6 @@
 /** Follows the rows of a backup: restores accounts and buckets, and finds the versions that the cluster lacks. */
 import type { ObjectKey } from '../core/keys.ts';
+import { isManifest } from '../core/manifests.ts';
 import { BLOCK_BYTES, hasPieces, type NewPiece } from '../core/pieces.ts';
 import { isDamageError } from '../damage/healer.ts';
 import { ACCESS_NOUNS, accessKindsIn, describeRevocation, missingAccess, withoutRevoked } from './access.ts';
@@ -87,10 +88,12 @@ export class RestorePlanner {
       else if (row.kind === 'account') await this.addAccount(row, scope);
       else if (row.kind === 'bucket') await this.beginBucket(row, scope).open(this.lastVersionOf(row));
       else if (row.kind === 'share') (await this.bucketOf(row, scope)).shares.add(row.path);
-      else begun.push(...(await this.addVersion(row, await this.bucketOf(row, scope))));
+      else begun.push(...this.addVersion(row, await this.bucketOf(row, scope)));
     }
     if (rows.length === 0) this.endBucket();
     await this.place(begun.filter(({ bucket }) => !bucket.isNew));
+    for (const each of begun.filter(({ row }) => isManifest(row.settings)))
+      each.placement = await each.bucket.placeManifest(each.row, each.version, each.placement);
     if (this.context.dryRun) return { ...plan, pieces: [] };
     for (const { owner, row } of plan.pieces) if (owner.presentPieces) await this.offer(owner.presentPieces, row);
     return { ...plan, pieces: plan.pieces.filter(({ owner }) => isWanted(owner)) };
@@ -152,11 +155,11 @@ export class RestorePlanner {
     return bucket;
   }
 
-  private async addVersion(row: VersionRow, bucket: RestoredBucket): Promise<PlannedVersion[]> {
+  private addVersion(row: VersionRow, bucket: RestoredBucket): PlannedVersion[] {
     this.endVersion();
     const version = bucket.isRefused ? null : bucket.adapt(row);
     if (version === null) return [];
-    const placement = await bucket.firstPlacement(row);
+    const placement = { state: 'absent', isLatest: row.isLatest } as const;
     const planned = { bucket, row, version, placement, plannedBytes: 0, problem: null };
     this.open = planned;
     if (row.settings.size === 0) this.endVersion();
@@ -195,7 +198,6 @@ export class RestorePlanner {
       const placements = await this.context.index('placeVersions', { bucket: bucket.identity!, versions });
       for (const [place, each] of step.entries()) {
         const placement = await bucket.review(each.version, placements[place]!);
-        if (each.placement.state === 'conflict') continue;
         each.placement = placement;
         if (placement.state === 'present' && hasPieces(placement.content))
           each.presentPieces = this.blocks.reader.pieces(placement.content, placement.holder);

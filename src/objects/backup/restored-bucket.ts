@@ -6,7 +6,7 @@ import { mergeAttributes } from '../core/attributes.ts';
 import { type Classified, classOf, withClass } from '../core/classes.ts';
 import type { ObjectKey } from '../core/keys.ts';
 import { usesLock } from '../core/locks.ts';
-import { hasSameSegments, isManifest, MANIFEST_HEADER } from '../core/manifests.ts';
+import { MANIFEST_HEADER } from '../core/manifests.ts';
 import {
   type AccessKind,
   type AccountRecord,
@@ -50,9 +50,9 @@ const MISSING_DENIAL = "the bucket's policy lacks a Deny of the backup; add it a
 /** Clients delete a large object with its segments, which a copy would share with the original. */
 const SHARED_SEGMENTS =
   "deleting this copy of a large object would delete the original's data; restore it under its own name";
-const UNCHANGED_ORIGINAL =
-  "the original of this large object still has the same segments, so deleting a copy would delete the original's " +
-  'data; use the original, or restore it under its own name if it lacks a segment';
+const describeTwin = ({ container, name }: ObjectKey) =>
+  `the large object '${container}/${name}' has the same segments, so deleting either would delete the data of both; ` +
+  'use that object, or copy it with `archipelago objects cp`';
 
 export class RestoredBucket {
   readonly row: BucketRow;
@@ -213,20 +213,27 @@ export class RestoredBucket {
     return problem === null ? placement : { state: 'conflict', problem };
   }
 
-  /** Returns the placement of a version before its lookup. */
-  async firstPlacement(row: VersionRow): Promise<Placement> {
-    const problem = isManifest(row.settings) && this.isCopy ? await this.findSharingProblem(row) : null;
-    return problem === null ? { state: 'absent', isLatest: row.isLatest } : { state: 'conflict', problem };
+  /** Returns the final placement of a large object that the cluster lacks. */
+  async placeManifest(row: VersionRow, { name }: NamedVersion, placement: Placement): Promise<Placement> {
+    if (placement.state !== 'absent') return placement;
+    if (this.scope.folder !== undefined && this.isCopy) return { state: 'conflict', problem: SHARED_SEGMENTS };
+    const twin = placement.isLatest ? await this.findTwin(row, name) : null;
+    return twin === null ? placement : { state: 'conflict', problem: describeTwin(twin) };
   }
 
   private get isCopy(): boolean {
     return isRenamed(this.scope) || this.key.container !== this.row.container;
   }
 
-  private async findSharingProblem({ container, name, settings }: VersionRow): Promise<string | null> {
-    if (this.scope.folder !== undefined) return SHARED_SEGMENTS;
-    const original = (await this.look(container, name))?.object;
-    return original && hasSameSegments(original, settings) ? UNCHANGED_ORIGINAL : null;
+  private async findTwin(row: VersionRow, name: string): Promise<ObjectKey | null> {
+    const { copies, hasIndex, currentManifests } = this.context;
+    // The older copy of a large object that the source has moved is removed later.
+    if ((copies !== undefined && !this.isCopy) || !hasIndex) return null;
+    const twin = (await currentManifests(row.account)).findTwin({ ...this.key, name }, row.settings);
+    if (twin !== null || !this.isCopy || row.settings.slo === undefined) return twin;
+    // Another `swift upload` of an unchanged file reuses the segments, and writes their new times into the manifest.
+    const original = (await this.look(row.container, row.name))?.object;
+    return original?.slo?.etag === row.settings.slo.etag ? row : null;
   }
 
   /** Counts or reports the final outcome of a version. */
@@ -240,7 +247,7 @@ export class RestoredBucket {
       report('conflicts', { ...this.key, name }, placement.problem);
       return;
     }
-    if (isManifest(settings)) this.noteSegments(settings);
+    this.noteSegments(settings);
     this.hasMoves ||= settings.isMoved === true;
     if (placement.state === 'absent' && settings.attributes?.isPublic) this.reportGrants('objectAcl');
     const counts = placement.state === 'absent' ? totals.restored : totals.present;
@@ -354,15 +361,7 @@ export class RestoredBucket {
 
   /** A manifest is never rewritten, so it reads the segments that its names have in this cluster. */
   private noteSegments({ headers }: NamedVersion['settings']): void {
-    const { scope } = this;
-    if (scope.level === 'bucket')
-      this.note('its large objects still name their original segments; restore the buckets of those too');
-    if (this.isCopy)
-      this.note(
-        'its restored large objects share their segments with any moved original or earlier copy; ' +
-          'delete either only with `swift delete --leave-segments`, or the other loses its data',
-      );
-    if (headers[MANIFEST_HEADER] !== undefined && scope.level !== 'account')
+    if (headers[MANIFEST_HEADER] !== undefined && this.scope.level !== 'account')
       this.note('its dynamic large objects also include any segments that were added after the backup');
   }
 

@@ -17,6 +17,7 @@ import { type Classified, classField } from '../core/classes.ts';
 import { type NewPiece, zeroPiece } from '../core/pieces.ts';
 import type { GenerationSource } from '../data/block-ids.ts';
 import { DraftRefused, PieceDraft } from '../data/piece-draft.ts';
+import { CurrentManifests } from '../manifest-twins.ts';
 import type { RestoredVersion } from './calls.ts';
 import { restoredUploadId } from './copies.ts';
 import type { RestoreContext } from './restore-context.ts';
@@ -64,14 +65,21 @@ export class ObjectRestorer {
   private readonly waitingManifests: PlannedVersion[] = [];
   private readonly accountsWithLoss = new Set<string>();
 
-  constructor(options: RestorerOptions, outer: RestoreContext) {
+  constructor(options: RestorerOptions, outer: Omit<RestoreContext, 'currentManifests'>) {
+    const calls = objectCalls(outer.index);
     const report: RestoreContext['report'] = (list, key, problem) => {
       if (list === 'lost') this.accountsWithLoss.add(key.account);
       outer.report(list, key, problem);
     };
-    const context = { ...outer, report };
+    let scanned: { readonly account: string; readonly manifests: Promise<CurrentManifests> } | undefined;
+    // The rows are in the order of their accounts.
+    const currentManifests = (account: string) => {
+      if (scanned?.account !== account) scanned = { account, manifests: CurrentManifests.scan(calls, account) };
+      return scanned.manifests;
+    };
+    const context = { ...outer, report, currentManifests };
     this.context = context;
-    this.pieceCalls = objectCalls(context.index);
+    this.pieceCalls = calls;
     this.blocks = new RestoredBlocks(context.index, options.blockStore, options.generations);
     this.planner = new RestorePlanner(options, context, this.blocks);
   }

@@ -56,15 +56,16 @@ export interface ByteRange {
   readonly end: number;
 }
 
-type Manifest = Pick<ObjectRecord, 'slo' | 'headers' | 'etag'>;
+export type Manifest = Pick<ObjectRecord, 'slo' | 'headers' | 'etag'>;
 
 export const isManifest = ({ slo, headers }: Pick<ObjectRecord, 'slo' | 'headers'>): boolean =>
   slo !== undefined || Boolean(headers[MANIFEST_HEADER]);
 
-/** Static manifests have an `etag` of their own text, which names each segment. */
-export function hasSameSegments(one: Manifest, other: Manifest): boolean {
-  if (one.slo !== undefined) return other.slo !== undefined && one.etag === other.etag;
-  return isManifest(one) && one.headers[MANIFEST_HEADER] === other.headers[MANIFEST_HEADER];
+/** Returns a text that is the same for equal manifests, or null. The `etag` of a static one covers its own text. */
+export function identifySegments({ slo, etag, headers }: Manifest): string | null {
+  if (slo !== undefined) return etag;
+  const dynamic = parseDynamicManifest(headers[MANIFEST_HEADER] ?? '');
+  return dynamic && `${dynamic.container}/${dynamic.prefix}`;
 }
 
 /** Whether a change of metadata makes the object refer to other segments. */

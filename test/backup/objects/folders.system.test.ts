@@ -161,7 +161,7 @@ it('restores the segments of the large objects in a folder, and copies none into
   const result = await fresh.restore(backup, folder('box/dir'));
   expect(result).toMatchObject({ restored: { objects: 7 }, present: { objects: 0 } });
   expect(await namesIn(fresh)).toContain('box/z/a');
-  const [shared, added] = [/--leave-segments/, /added after/].map((text) => ({ problem: expect.stringMatching(text) }));
+  const added = { problem: expect.stringMatching(/added after/) };
   expect(result.changed.first).toMatchObject([added]);
 
   for (const to of ['box/old', 'other/old']) {
@@ -172,5 +172,5 @@ it('restores the segments of the large objects in a folder, and copies none into
   }
   await site.put('anna/box/dir/outer');
   const alone = await site.restore(backup, folder('box/dir/outer', 'box/copy', false));
-  expect(alone.changed.first).toMatchObject([shared, added]);
+  expect(alone.changed.first).toMatchObject([added]);
 });

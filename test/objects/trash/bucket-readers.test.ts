@@ -46,6 +46,28 @@ it('judges a policy by the name that the object gets', async () => {
   expect(await restore()).toMatchObject({ restored: 2 });
 });
 
+it('counts a reader as new if the condition of its Allow may have changed', async () => {
+  const { put, remove, objects, restore } = await newTrash();
+  const allow = (network: string) => {
+    const Condition = { IpAddress: { 'aws:SourceIp': network } };
+    const Statement = {
+      Effect: 'Allow',
+      Principal: '*',
+      Action: 's3:GetObject',
+      Resource: 'arn:aws:s3:::box/*',
+      Condition,
+    };
+    return objects.changeConfiguration({ ...BOX, kind: 'policy', text: JSON.stringify({ Statement: [Statement] }) });
+  };
+  await allow('10.0.0.0/8');
+  await put('a', 'text');
+  await remove('a');
+  await allow('0.0.0.0/0');
+  expect(await restore()).toMatchObject(EXPOSED);
+  await allow('10.0.0.0/8');
+  expect(await restore()).toMatchObject({ restored: 1 });
+});
+
 it('leaves the segments of a large object in a bucket that has become public', async () => {
   const { put, owner, anonymous, restore } = await newTrash();
   await owner('PUT', '/box_segments');
@@ -53,7 +75,7 @@ it('leaves the segments of a large object in a bucket that has become public', a
   await put('a', '', { 'x-object-manifest': 'box_segments/a/' });
   await owner('DELETE', '/box/a', { 'x-deletion-id': 'd1' });
   await owner('POST', '/box_segments', PUBLIC);
-  expect(await restore()).toMatchObject({ restored: 0 });
+  expect(await restore()).toMatchObject(EXPOSED);
   expect((await anonymous('GET', '/box_segments/a/0')).status).toBe(404);
   expect(await restore('&expose=true')).toMatchObject({ restored: 1 });
 });

@@ -124,6 +124,22 @@ describe.each(KINDS)('a %s large object', (kind) => {
     expect(await read('a')).toBe('newer');
   });
 
+  it('returns as an ordinary object if another one has its segments', async () => {
+    const session = await newTrash();
+    const { owner, read, restore, moment } = session;
+    const { deleteSegments } = await upload(session, kind, 'a', 'xy');
+    const at = moment();
+    await owner('MOVE', '/box/a', { destination: 'box/b' });
+    await restore(`&name=a&at=${at}`);
+    await owner('DELETE', '/box/b', OWN_CLIENT);
+    for (const name of 'cd') await restore(`&name=b&deletion=d1&to=${name}`);
+    await restore('&name=b');
+    expect(await read('c')).toBe('xy');
+    await owner('DELETE', '/box/c');
+    await deleteSegments();
+    expect([await read('a'), await read('b'), await read('d')]).toEqual(['xy', 'xy', 'xy']);
+  });
+
   it('returns with its segments when its delete marker is deleted', async () => {
     const session = await newTrash();
     await upload(session, kind, 'a', 'xy');

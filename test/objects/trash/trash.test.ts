@@ -263,7 +263,7 @@ describe('a restore', () => {
     await put('part', 'text');
     await put('static?multipart-manifest=put', JSON.stringify([{ path: 'box/part' }]));
     await put('dynamic', '', { 'x-object-manifest': 'box/part' });
-    await operator('PUT', '/box/foreign', { 'x-object-manifest': 'box/part' });
+    await operator('PUT', '/box/foreign', { 'x-object-manifest': 'box/par' });
     const at = moment();
     for (const name of ['static', 'dynamic', 'foreign']) await put(name, 'new');
     for (const restored of [2, 0])

@@ -13,7 +13,7 @@ import {
   segmentBucketOf,
 } from '../../core/manifests.ts';
 import type { DeletionLabel } from '../../core/moves.ts';
-import type { ObjectRecord } from '../../core/records.ts';
+import type { AccountRecord, ObjectRecord } from '../../core/records.ts';
 import { numberOf } from '../../core/versions.ts';
 import { containersIn } from '../../packed-list.ts';
 import type { ContainerName } from '../../sharing/records.ts';
@@ -28,6 +28,9 @@ import { entriesOf } from './segments.ts';
 const MAX_SCANNED = 1_000_000;
 const PARALLEL_SEGMENTS = 16;
 export const EVERYTHING = { prefix: '', marker: '', delimiter: '', endMarker: '', reverse: false, limit: MAX_SCANNED };
+
+export const isScannable = (account: AccountRecord | null): boolean =>
+  account !== null && account.objects + (account.versions ?? 0) <= MAX_SCANNED;
 
 /** Returns the prefixes of a manifest's segments in one bucket. A zero byte at the end makes a prefix a whole name. */
 export async function prefixesIn(context: RequestContext, bucket: string, manifest: ObjectRecord) {
@@ -78,7 +81,7 @@ export class SegmentUse {
     const { account } = this.bucket;
     const readAccount = async () => (await core.index.look({ account, container: null, name: null })).account;
     const before = await readAccount();
-    if (before === null || before.objects + (before.versions ?? 0) > MAX_SCANNED) return false;
+    if (before === null || !isScannable(before)) return false;
     const scan = async () => {
       const list = (query: typeof EVERYTHING) => core.index.containers({ account, query }).then(containersIn);
       for (const row of await inPages(this.context, EVERYTHING, list)) if ('name' in row) await this.scan(row.name);

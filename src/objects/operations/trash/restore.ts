@@ -22,6 +22,7 @@ import { MovedFiles } from './moved-files.ts';
 import { restoreSegments } from './segments.ts';
 import { openSelection, type SkippedObject, type TrashSelection, versionContext } from './selection.ts';
 import { lifecycleRulesOf } from './status.ts';
+import { TwinCheck } from './twins.ts';
 
 const PARALLEL_NAMES = 16;
 const PARALLEL_CALLS = 4;
@@ -46,6 +47,7 @@ interface Restore extends RestoreOptions {
   locate(name: string): Promise<Location>;
   /** Collects the names that get a reader which they lacked at their deletion. */
   readonly widened: Set<string>;
+  readonly twins: TwinCheck;
 }
 
 type Outcome = 'unchanged' | 'copied' | Undeletion | Omit<SkippedObject, 'name'>;
@@ -70,7 +72,7 @@ export async function restoreFromTrash(context: ContainerContext, selection: Tra
   const rules = await lifecycleRulesOf(context);
   const result = new RestoreResult();
   const restore = {
-    ...{ ...options, rules, locate, widened: result.widened },
+    ...{ ...options, rules, locate, widened: result.widened, twins: new TwinCheck() },
     horizon: id === undefined ? horizon : Number.POSITIVE_INFINITY,
   };
   const run = (rows: readonly Row[]) => {
@@ -173,11 +175,13 @@ async function checkOrCopy(bucket: ContainerContext, row: Row, restore: Restore)
     restore.widened.add(row.to ?? name);
   }
   const segments = row.isManifest ? await restoreSegments(context, restore.mayExpose) : 'current';
+  if (segments === 'exposed') return { reason: 'would-expose', path: '' };
   if (typeof segments === 'object') return { reason: 'missing-segment', path: segments.missing };
   if (row.isSameManifest && isInPlace && segments === 'current') return 'unchanged';
+  const asManifest = segments === 'current' && (await restore.twins.admit(context, row, to));
   // With its original time, the object would soon be deleted by the same lifecycle rule again.
   const expiry = currentExpiry(restore.rules, row, row.modifiedAtMs);
-  const needsCopy = segments === 'replaced' || (expiry !== null && expiry.atMs <= context.wallMs + DAY_MS);
+  const needsCopy = !asManifest || (expiry !== null && expiry.atMs <= context.wallMs + DAY_MS);
   // A policy that protects versions also protects delete markers.
   if (isInPlace && markers.length > 0 && !needsCopy && allowsEffect(context, 'destroy-version'))
     return { name, version, markers, insertions };
@@ -185,18 +189,18 @@ async function checkOrCopy(bucket: ContainerContext, row: Row, restore: Restore)
   if (context.found.container?.versioning !== 'enabled') return { reason: 'versioning-suspended' };
   if (deletion && !row.isManifest && !row.isSnapshot)
     return { name, version, markers, insertions, move: { marker: deletion.marker, to } };
-  return copyVersion(context, { ...row, current }, { to, asManifest: segments === 'current' }, restore);
+  // The copy would have the rights of this user instead of those of the manifest's writer.
+  if (row.isManifest && segments === 'current' && context.found.object?.writer !== writerOf(context).writer)
+    return { reason: 'other-writer' };
+  return copyVersion(context, { ...row, current }, { to, asManifest }, restore);
 }
 
 async function copyVersion(
   context: ObjectContext,
-  { name, version, current, isManifest, readers, to: movedTo }: Row,
+  { name, version, current, readers, to: movedTo }: Row,
   { to, asManifest }: { readonly to: string; readonly asManifest: boolean },
   { locate, mayExpose, widened }: Restore,
 ): Promise<Outcome> {
-  // The copy of a manifest would have the rights of this user instead of those of its writer.
-  if (isManifest && asManifest && context.found.object?.writer !== writerOf(context).writer)
-    return { reason: 'other-writer' };
   const [newReader] = readers === undefined ? [] : findNewReaders({ to: await locate(to), had: readers });
   if (newReader !== undefined && !mayExpose) return { reason: 'would-expose', path: newReader.path };
   const conditions =

@@ -26,9 +26,10 @@ import { versionContext } from './selection.ts';
 
 /**
  * `current`: the manifest can become current. `replaced`: its segments have other content now, so only a copy of its
- * content restores it. `missing` is `BUCKET/NAME` of a segment, or the prefix of a dynamic manifest without any.
+ * content restores it. `exposed`: an ACL or a policy would give a segment a new reader. `missing` is `BUCKET/NAME` of
+ * a segment, or the prefix of a dynamic manifest without any.
  */
-export type SegmentState = 'current' | 'replaced' | { readonly missing: string };
+export type SegmentState = 'current' | 'replaced' | 'exposed' | { readonly missing: string };
 
 type Prefix = NonNullable<ReturnType<typeof parseDynamicManifest>>;
 
@@ -47,23 +48,25 @@ export async function restoreSegments(manifest: ObjectContext, mayExpose = false
   }
   for (const row of segments) {
     const segment = await inspectOther(manifest, { ...bucket, name: row.name });
-    if (!(await undeleteSegment(segment, row, mayExpose))) return { missing: `${bucket.container}/${row.name}` };
+    const state = await undeleteSegment(segment, row, mayExpose);
+    if (state !== 'current') return state;
   }
   return 'current';
 }
 
-async function undeleteSegment(segment: ObjectContext, row: ListedVersion, mayExpose: boolean): Promise<boolean> {
-  if (!allowsEffect(segment, 'write') || !allowsEffect(segment, 'destroy-version')) return false;
+async function undeleteSegment(segment: ObjectContext, row: ListedVersion, mayExpose: boolean): Promise<SegmentState> {
   const { index } = segment.core;
   const { name, ...bucket } = segment.resource;
+  const failure = { missing: `${bucket.container}/${name}` };
+  if (!allowsEffect(segment, 'write') || !allowsEffect(segment, 'destroy-version')) return failure;
   const { rows } = await index.restorableVersions({ ...bucket, prefix: `${name}\0`, cursor: '' });
   const wanted = rows.filter((each) => 'name' in each).filter(({ version }) => version === numberOf(row));
   for (const each of mayExpose ? [] : wanted)
-    if (await gainsBucketReader(await versionContext(segment, each), each, name)) return false;
+    if (await gainsBucketReader(await versionContext(segment, each), each, name)) return 'exposed';
   const targets = wanted.map(({ version, markers, insertions }) => ({ name, version, markers, insertions }));
   await index.undelete({ ...bucket, targets, mayExpose, access: { keepsAccess: true } });
   // The restore of another manifest may have returned it meanwhile.
-  return numberOf((await index.look(segment.resource)).object ?? {}) === numberOf(row);
+  return numberOf((await index.look(segment.resource)).object ?? {}) === numberOf(row) ? 'current' : failure;
 }
 
 /** Like `surveyDynamic`. */
