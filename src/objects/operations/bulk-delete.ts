@@ -38,7 +38,7 @@ async function deleteAllowed(
   label?: DeletionLabel,
 ): ReturnType<typeof deleteMany> {
   const denied = await deniedTargets(context, targets);
-  const needed = label === undefined ? await neededSegments(context, targets) : new Set();
+  const needed = await neededSegments(context, targets, label);
   const doomed = targets.filter((target) => !denied.has(target) && !needed.has(target));
   const results = (await removeInBatches(context, doomed, progress, label)).values();
   return targets.map((target) => {
@@ -47,11 +47,11 @@ async function deleteAllowed(
   });
 }
 
-async function neededSegments(context: RequestContext, targets: readonly DeleteTarget[]): Promise<Set<DeleteTarget>> {
+async function neededSegments(context: RequestContext, targets: readonly DeleteTarget[], label?: DeletionLabel) {
   const [reused, needed] = [new ReusedSegments(context), new Set<DeleteTarget>()];
   await forEachBounded(targets, PARALLEL_LOOKUPS, async (target) => {
     const { container, name } = target;
-    if (name !== null && (await reused.isNeeded({ container, name }))) needed.add(target);
+    if (name !== null && (await reused.isNeeded({ container, name }, label))) needed.add(target);
   });
   return needed;
 }

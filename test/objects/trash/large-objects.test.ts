@@ -170,6 +170,18 @@ describe.each(KINDS)('a %s large object', (kind) => {
     expect(String((await session.owner('GET', '/box_segments')).body)).toBe('a/1/0\na/1/1\n');
   });
 
+  it('keeps its segments when an own client clears their bucket', async () => {
+    const session = await newSession();
+    const { owner, read } = session;
+    for (const name of 'ab') await upload(session, kind, name, 'xy');
+    await owner('DELETE', '/box/b');
+    const single = await owner('DELETE', '/box_segments/a/1/0', OWN_CLIENT);
+    await owner('POST', '?bulk-delete', OWN_CLIENT, '/box_segments/a/1/1\n/box_segments/b/1/0');
+    await owner('DELETE', '/box_segments/b/1/1', OWN_CLIENT);
+    expect([single.headers['x-error-code'], await read('a')]).toEqual(['needed-segment', 'xy']);
+    expect(String((await owner('GET', '/box_segments')).body)).toBe('a/1/0\na/1/1\n');
+  });
+
   it.each(['box/copy', 'other/copy'])('leaves the segments that %s needs', async (destination) => {
     const session = await newTrash();
     const { owner, empty } = session;

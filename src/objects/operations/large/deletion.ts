@@ -23,7 +23,7 @@ export async function withOwnSegments<Result>(
   remove: () => Promise<Result>,
 ): Promise<Result> {
   const { core, resource, found } = context;
-  if (deletion === undefined && version === undefined) await refuseNeededSegment(context);
+  if (version === undefined) await refuseNeededSegment(context, deletion);
   if (deletion === undefined || !hasOwnerRole(context)) return remove();
   const removal = new SegmentRemoval(context, resource);
   const record = version === undefined ? found.object : await core.index.findVersion({ ...resource, version });

@@ -92,10 +92,10 @@ export class SegmentUse {
     return true;
   }
 
-  async scan(container: string, exceptName?: string): Promise<void> {
+  async scan(container: string, namePrefix = '', exceptName?: string): Promise<void> {
     const { context, bucket } = this;
     const place = { account: bucket.account, container };
-    for await (const row of scanVersions(context.core, place, { prefix: '' })) {
+    for await (const row of scanVersions(context.core, place, { prefix: namePrefix })) {
       if ((!row.isDynamic && row.sloEtag === undefined) || row.name === exceptName) continue;
       const manifest = await context.core.index.findVersion({ ...place, name: row.name, version: numberOf(row) });
       if (manifest === null || !isManifest(manifest)) continue;
