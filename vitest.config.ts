@@ -68,6 +68,7 @@ function tier(name: Tier, files: string[], options: Options = {}) {
 export default defineConfig({
   test: {
     reporters: ['default', './test/support/reporter.ts'],
+    globalSetup: ['./test/support/global-setup.ts'],
     setupFiles: ['./test/support/setup.ts'],
     sequence: { sequencer: Sequencer },
     env: { PATH },

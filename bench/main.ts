@@ -4,6 +4,7 @@
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { startReaper } from '../chaos/process/reaper/start.ts';
 import { exitOnSignals } from './support/interruptible.ts';
 
 /** One result in the JSON of the last line. `peer` and `ratio` are null if there is no comparable program. */
@@ -35,6 +36,7 @@ if (name === undefined) {
   const width = Math.max(...names.map((each) => each.length));
   for (const each of names) process.stdout.write(`${each.padEnd(width)} ${summaryOf(each)}\n`);
 } else if (names.includes(name)) {
+  startReaper();
   exitOnSignals();
   const bench = (await import(`./${name}.ts`)) as Bench;
   const results = await bench.run(args);

@@ -4,6 +4,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Ending } from './ending.ts';
+import { startReaper } from './reaper/start.ts';
 import type { Soak } from './soak.ts';
 
 const INTERRUPTED = 130;
@@ -60,6 +61,7 @@ async function loadAll(): Promise<Soak[]> {
 }
 
 async function runSoak(soak: Soak): Promise<number> {
+  startReaper();
   const ending = new Ending();
   const stopped = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => stopped.abort());
