@@ -25,3 +25,8 @@ export function peakUnlessEnded(pid: number): number {
 export function resetPeakRss(pid: number): void {
   writeFileSync(`/proc/${pid}/clear_refs`, '5');
 }
+
+/** Returns the resident memory that no file backs. Unlike PSS, it does not depend on what else runs on the host. */
+export function anonymousMib(pid: number): number {
+  return Number(/^RssAnon:\s+(\d+) kB/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))![1]) / 1024;
+}

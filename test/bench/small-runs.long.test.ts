@@ -62,6 +62,7 @@ const RUNS = [
   'standby-space --data 8 --runs 2',
   'sync --files 20 --turns 1',
   'tasks --rounds 1 --scale 0.02',
+  'trimmer --seconds 1',
   'versions --only file/flush --turns 1 --seconds 0.2',
   'write-log --runs 1 --fill 4 --volumes 8 --seconds 1',
 ];
