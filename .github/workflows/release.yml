@@ -32,12 +32,12 @@ jobs:
       - name: .ci/run
         uses: ./.github/actions/ci
 
-  # Only this job has the signing key. It therefore names the action of a third party by its commit.
+  # This job runs the installation scripts of dependencies, so it must have no secret. It names the action of a third
+  # party by its commit.
   build:
     needs: test
     runs-on: ubuntu-24.04
     container: node:24-bookworm
-    environment: release
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
@@ -51,11 +51,38 @@ jobs:
         run: |
           git config --global --add safe.directory "$PWD"
           apt-get update
-          apt-get install --yes --no-install-recommends apt-utils binutils dpkg-dev g++ gh gnupg libradospp-dev
+          apt-get install --yes --no-install-recommends binutils dpkg-dev g++ libradospp-dev
           # The client of Debian 12 is too old for the runner's Docker daemon.
           micromamba create --yes --prefix /opt/tools --override-channels -c conda-forge docker-cli kubernetes-helm=4.2
           ln -s /opt/tools/bin/{docker,helm} /usr/local/bin
           npm ci
+      - run: npm run release -- --unsigned --image "ghcr.io/${GH_REPO,,}" --output dist/unsigned
+      - uses: actions/upload-artifact@v4
+        with:
+          name: unsigned
+          path: dist/unsigned
+          compression-level: 0
+          if-no-files-found: error
+
+  # Only this job has the signing key. It installs no package, restores no cache and runs nothing that `build` has
+  # produced: the runner has gh, GnuPG and apt-ftparchive. test/workflows.test.ts checks this.
+  sign:
+    needs: build
+    runs-on: ubuntu-24.04
+    environment: release
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+          package-manager-cache: false
+      - uses: actions/download-artifact@v5
+        with:
+          name: unsigned
+          path: dist/unsigned
       # A site may have 1 GB, which limits their number.
       - name: Download the packages of the last ten releases
         env:
@@ -65,22 +92,22 @@ jobs:
           gh api "repos/$GH_REPO/releases" --jq "${signed}[:10][].tag_name" | while read -r tag; do
             gh release download "$tag" --dir "dist/earlier/$tag" --pattern '*.deb' --pattern 'SHA256SUMS*'
           done
-      - name: npm run release
+      - name: Sign the release
         env:
           SIGNING_KEY: ${{ secrets.SIGNING_KEY }}
           FINGERPRINT: ${{ vars.SIGNING_FINGERPRINT }}
           EARLIER_FINGERPRINTS: ${{ vars.EARLIER_FINGERPRINTS }}
         run: |
-          export GNUPGHOME=/tmp/keyring
+          export GNUPGHOME="$RUNNER_TEMP/keyring"
           mkdir -m 700 "$GNUPGHOME"
           gpg --batch --import <<<"${SIGNING_KEY:?the environment release has no secret SIGNING_KEY}"
           unset SIGNING_KEY
           shopt -s nullglob
           earlier=(dist/earlier/*)
           read -ra keys <<<"$EARLIER_FINGERPRINTS"
-          npm run release -- --key "${FINGERPRINT:?the environment release has no variable SIGNING_FINGERPRINT}" \
-            --image "ghcr.io/${GH_REPO,,}" --output dist/release "${earlier[@]/#/--keep=}" \
-            "${keys[@]/#/--earlier-key=}"
+          node scripts/sign-release.ts --unsigned dist/unsigned --output dist/release \
+            --key "${FINGERPRINT:?the environment release has no variable SIGNING_FINGERPRINT}" \
+            "${earlier[@]/#/--keep=}" "${keys[@]/#/--earlier-key=}"
       - uses: actions/upload-artifact@v4
         with:
           name: files
@@ -96,7 +123,7 @@ jobs:
 
   # The image comes first, because the chart refers to it.
   image:
-    needs: build
+    needs: sign
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     permissions:

@@ -2,12 +2,11 @@
 import { copyFileSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { run } from '../package/tools.ts';
-import type { Build } from './plan.ts';
 import { KEY_FILE, sign } from './signing.ts';
 
 const FIELDS = ['Origin=Archipelago', 'Label=Archipelago'];
 
-export function writeAptRepository({ directory, fingerprint, keptPackages }: Build): void {
+export function writeAptRepository(directory: string, fingerprint: string, keptPackages: readonly string[]): void {
   const repository = join(directory, 'apt');
   mkdirSync(repository);
   const own = globSync(['*.deb', KEY_FILE], { cwd: directory }).map((name) => join(directory, name));

@@ -1,16 +1,19 @@
 /** Checks the checkout, the machine and the options before any long work, and reports all problems at once. */
 import { spawnSync } from 'node:child_process';
-import { lstatSync, readFileSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { parseEnv } from 'node:util';
 import { parse as parseYaml } from 'yaml';
 import { lockedDependencies } from '../package/dependencies.ts';
 import { BUILD_TOOLS, requireTools, run } from '../package/tools.ts';
-import { verifiedPackages } from './checksums.ts';
-import { findSigningKey } from './signing.ts';
+import type { Workspace } from './output.ts';
+import { Problems } from './problems.ts';
+import { planSigning, SIGNING_TOOLS, type SigningPlan } from './signing-plan.ts';
 
 export interface Options {
-  readonly key: string;
+  /** Absent with `unsigned`. */
+  readonly key?: string;
+  readonly unsigned?: boolean;
   readonly image?: string;
   readonly keep?: readonly string[];
   readonly earlierKey?: readonly string[];
@@ -25,68 +28,40 @@ export interface Plan {
   readonly options: Options;
   readonly version: string;
   readonly commit: string;
-  readonly fingerprint: string;
+  /** Null for an unsigned release. */
+  readonly signing: SigningPlan | null;
   /** With its tag, which the chart derives from its `appVersion`. */
   readonly imageName: string;
-  /** The paths of the Debian packages of other releases. */
-  readonly keptPackages: readonly string[];
   readonly output: string;
 }
 
-export interface Build extends Plan {
-  readonly scratch: string;
+export interface Build extends Plan, Workspace {
   /** A copy of the commit, without the files that git ignores. */
   readonly source: string;
-  /** The unfinished release. */
-  readonly directory: string;
 }
 
-const TOOLS = {
-  ...BUILD_TOOLS,
-  'apt-ftparchive': 'apt-utils',
-  docker: 'docker.io',
-  git: 'git',
-  gpg: 'gnupg',
-  helm: null,
-  npm: null,
-};
+const TOOLS = { ...BUILD_TOOLS, docker: 'docker.io', git: 'git', helm: null, npm: null };
 
 /** A package runs only on the Debian release of its build, and on later ones. */
 const OLDEST_DEBIAN = '12';
 const IMAGE_REPOSITORY = /^([a-z\d.-]+(:\d+)?\/)?[a-z\d]+(([./]|__?|-+)[a-z\d]+)*$/;
 
 export function planRelease(root: string, options: Options): Plan {
-  requireTools(TOOLS);
+  const { key } = options;
+  requireTools({ ...TOOLS, ...(key !== undefined && SIGNING_TOOLS) });
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { version: string };
-  const output = resolve(options.output ?? join(root, 'dist', `archipelago-${version}`));
+  const name = `archipelago-${version}${key === undefined ? '-unsigned' : ''}`;
+  const output = resolve(options.output ?? join(root, 'dist', name));
   const imageName = `${options.image ?? 'archipelago'}:${version}`;
-  const problems: string[] = [];
-  const attempt = <Result>(check: () => Result): Result | undefined => {
-    try {
-      return check();
-    } catch (error) {
-      problems.push((error as Error).message);
-      return undefined;
-    }
-  };
-
-  problems.push(...problemsOfCommit(root, version), ...problemsOfVersion(root, version), ...problemsOfHost());
-  problems.push(...problemsOfImage(options, imageName));
-  if (lstatSync(output, { throwIfNoEntry: false })) problems.push(`${output} exists: remove it, or use --output`);
-  attempt(() => lockedDependencies(root));
-  const fingerprint = attempt(() => findSigningKey(options.key));
-  const earlierKeys = (options.earlierKey ?? []).map((each) => each.replaceAll(' ', '').toUpperCase());
-  const trusted = [...(fingerprint ? [fingerprint] : []), ...earlierKeys];
-  const keptPackages = (options.keep ?? []).flatMap((each) => attempt(() => verifiedPackages(each, trusted)) ?? []);
-  const names = keptPackages.map((path) => basename(path));
-  for (const [index, name] of names.entries()) {
-    if (name.includes(`_${version}_`)) problems.push(`--keep has ${name}: a published version must not change`);
-    else if (names.indexOf(name) < index) problems.push(`--keep has ${name} twice`);
-  }
-  if (fingerprint === undefined || problems.length > 0)
-    throw new Error(problems.length === 1 ? problems[0] : [`${problems.length} problems`, ...problems].join('\n- '));
+  const problems = new Problems();
+  problems.add(...problemsOfCommit(root, version), ...problemsOfVersion(root, version), ...problemsOfHost());
+  problems.add(...problemsOfImage(options, imageName));
+  problems.requireNewOutput(output);
+  problems.attempt(() => lockedDependencies(root));
+  const signing = key === undefined ? null : planSigning({ ...options, key }, version, problems);
+  problems.throwIfAny();
   const commit = run(root, 'git', 'rev-parse', 'HEAD').trim();
-  return { root, options, version, commit, fingerprint, imageName, keptPackages, output };
+  return { root, options, version, commit, signing, imageName, output };
 }
 
 function* problemsOfCommit(root: string, version: string): Generator<string> {

@@ -65,12 +65,16 @@ requireTools([...RELEASE_TOOLS, ...HOST_TOOLS, 'host-variants', 'ceph-20', 'fio'
       await maintainer.createKey('stranger');
       await maintainer.tag(VERSION);
       const { base, proxy } = await provideBaseImage(ending.add);
-      build = (...args) => maintainer.release([`--key=${key}`, `--base=${base}`, ...args], { http_proxy: proxy });
+      const start = (...args: string[]) => maintainer.release([`--base=${base}`, ...args], { http_proxy: proxy });
+      build = (...args) => start(`--key=${key}`, ...args);
       // Git ignores these files.
       await maintainer.run(`gpg --armor --export-secret-keys ${key} | tee signing.key docs/key.log >src/key.log`);
-      const { status, stdout, stderr } = await build(`--image=${IMAGE}`);
+      // This release is signed separately, as in the workflow. The next one is built and signed at once.
+      const { status, stdout, stderr } = await start('--unsigned', `--image=${IMAGE}`);
       expect(status, stderr).toBe(0);
-      release = stdout.trim();
+      const unsigned = stdout.trim();
+      release = await maintainer.run(`${process.execPath} scripts/sign-release.ts --key=${key} --unsigned=${unsigned}
+        rm -r ${unsigned}`);
       architecture = await maintainer.run('dpkg --print-architecture');
     }, SETUP_MS);
     afterAll(() => ending.run());
