@@ -6,12 +6,15 @@ type Entry = readonly [summary: string, load: () => Promise<FuzzTarget>];
 const backups = () => import('./targets/backups.ts');
 const backupIndex = () => import('./targets/backup-index.ts');
 const diskCache = () => import('./targets/disk-cache.ts');
+const images = () => import('./targets/images.ts');
 const keystone = () => import('./targets/keystone.ts');
 const links = () => import('./targets/links.ts');
 const maps = () => import('./targets/maps.ts');
 const metadata = () => import('./targets/metadata.ts');
 const nbd = () => import('./targets/nbd.ts');
+const nodeFiles = () => import('./targets/node-files.ts');
 const platforms = () => import('./targets/platforms.ts');
+const rbd = () => import('./targets/rbd.ts');
 const registry = () => import('./targets/registry.ts');
 const s3 = () => import('./targets/s3.ts');
 const settings = () => import('./targets/settings.ts');
@@ -39,6 +42,12 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   'key-slots': ['the key slots and keys of an encrypted store', async () => (await store()).fuzzKeySlots],
   sealed: ['its pages, journal records and registry backups', async () => (await store()).fuzzSealed],
   sectors: ['its block cipher, native against portable', async () => (await store()).fuzzSectors],
+  'class-list': ["the list of a store's classes", async () => (await store()).fuzzClassList],
+  'sealed-backup': ['the `cluster backup` file of an encrypted cluster', async () => (await store()).fuzzSealedBackup],
+  'object-lengths': ['the recorded lengths of block objects', async () => (await nodeFiles()).fuzzLengths],
+  'client-table': ["the table of a node's NBD clients", async () => (await nodeFiles()).fuzzClientTable],
+  'store-mark': ["a node's mark of its status record", async () => (await nodeFiles()).fuzzStoreMark],
+  'sealed-log': ['the sealed records of a Raft log', async () => (await nodeFiles()).fuzzSealedLog],
   'cache-index': ['the index files of the disk cache', async () => (await diskCache()).fuzzCacheIndex],
   manifest: ['backup manifests and chunk files', async () => (await backups()).fuzzManifest],
   'backup-index': ['manifests of version 2 with their index nodes', async () => (await backupIndex()).fuzzIndex],
@@ -57,6 +66,12 @@ export const TARGETS: Readonly<Record<string, Entry>> = {
   keystone: ["Keystone's responses to the validation of a token", async () => (await keystone()).fuzzKeystone],
   'zip-names': ['object names as paths in a ZIP download', async () => (await tenants()).fuzzArchiveNames],
   hashmap: ['the JSON of hashmaps, compared with JSON.parse', async () => (await tenants()).fuzzHashmap],
+  'stated-size': ['partition tables and superblocks of raw disks', async () => (await images()).fuzzStatedSize],
+  ovf: ['the descriptor, manifest and members of an OVA', async () => (await images()).fuzzOvf],
+  'qcow2-snapshots': ['the snapshot table of a qcow2 image', async () => (await images()).fuzzQcow2Snapshots],
+  references: ['backing files, data files and VMDK extents', async () => (await images()).fuzzReferences],
+  'image-header': ['the disk size that the files page reads', async () => (await images()).fuzzImageHeader],
+  rbd: ["RBD image names, rbd's output and export records", async () => (await rbd()).fuzzRbd],
   cron: ['the expressions of schedules', async () => (await settings()).fuzzCron],
   credentials: ['AWS credentials files', async () => (await settings()).fuzzCredentials],
   'node-toml': ['the configuration file of a node', async () => (await settings()).fuzzNodeFile],

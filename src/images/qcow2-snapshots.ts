@@ -58,11 +58,13 @@ export async function qcow2Snapshots(
     if (extraBytes > MAX_EXTRA_BYTES || at + restBytes - start > MAX_TABLE_BYTES)
       throw corrupt('its snapshot table is too large');
     const rest = await read(at + ENTRY_BYTES, restBytes);
+    const sizeBytes = Number(extraBytes >= 16 ? rest.readBigUInt64BE(8) : header.readBigUInt64BE(24));
+    if (!Number.isSafeInteger(sizeBytes)) throw corrupt(`a snapshot states a size of ${sizeBytes} bytes`);
     snapshots.push({
       id: rest.toString('utf8', extraBytes, nameAt),
       name: rest.toString('utf8', nameAt),
       dateNs: BigInt(entry.readUInt32BE(16)) * 1_000_000_000n + BigInt(entry.readUInt32BE(20)),
-      sizeBytes: Number(extraBytes >= 16 ? rest.readBigUInt64BE(8) : header.readBigUInt64BE(24)),
+      sizeBytes,
       vmStateBytes: extraBytes >= 8 ? Number(rest.readBigUInt64BE(0)) : entry.readUInt32BE(32),
       l1Table: { offset: entry.readBigUInt64BE(0), entries: entry.readUInt32BE(8) },
     });

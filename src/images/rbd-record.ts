@@ -2,7 +2,7 @@
  * What exports record in the metadata of an RBD image. It is one value, so that one write both records the new link and
  * removes the mark. A record only saves reading or permits a resumption, so an unreadable one counts as none.
  */
-import { imageIdentity, type RbdInfo, type RbdName, runRbd } from './rbd-tool.ts';
+import { imageIdentity, queryRbd, type RbdInfo, type RbdName, runRbd } from './rbd-tool.ts';
 
 const METADATA_KEY = 'archipelago.export';
 
@@ -15,9 +15,7 @@ export interface ExportRecord {
 
 /** Returns the stored text, for `parseRecord`. While it runs, it is a watcher of the image. */
 export async function readRecord(name: RbdName): Promise<string | undefined> {
-  // Without any metadata, some releases print nothing.
-  const metadata = JSON.parse((await runRbd(name, ['image-meta', 'list', '--format=json'])).trim() || '{}');
-  return metadata[METADATA_KEY];
+  return (await queryRbd(name, 'image-meta list'))[METADATA_KEY];
 }
 
 /** A clone or copy inherits the metadata, so a record names its image. */
@@ -26,8 +24,8 @@ export function parseRecord(text: string | undefined, info: RbdInfo): ExportReco
     const { image, link, partial } = JSON.parse(text ?? '{}');
     if (image !== imageIdentity(info)) return {};
     return {
-      link: link && { snapshot: String(link.snapshot), state: String(link.state) },
-      partial: partial && { base: String(partial.base), targets: partial.targets.map(String) },
+      link: link ? { snapshot: String(link.snapshot), state: String(link.state) } : undefined,
+      partial: partial ? { base: String(partial.base), targets: partial.targets.map(String) } : undefined,
     };
   } catch {
     return {};

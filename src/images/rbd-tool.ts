@@ -8,7 +8,10 @@
 import { ArchipelagoError, ERRNO } from '../base/index.ts';
 import { runProgram } from './programs.ts';
 import { type ByteRange, totalBytesOf } from './ranges.ts';
+import { parseRbdOutput, type RbdInfo, type RbdOutputs, type RbdSnapshot } from './rbd-output.ts';
 import { isFirstSnapshot } from './rbd-snapshot-names.ts';
+
+export type { RbdInfo, RbdSnapshot };
 
 /** By default Ceph's programs wait five minutes for an unresponsive monitor, and forever for an OSD. */
 const TIMEOUT_SECONDS = 30;
@@ -30,40 +33,11 @@ export interface RbdName {
   readonly options: readonly string[];
 }
 
-/** The used fields of `rbd info`. */
-export interface RbdInfo {
-  /** Empty or absent in format 1. */
-  readonly id?: string;
-  readonly size: number;
-  readonly objects: number;
-  readonly features?: readonly string[];
-  readonly flags?: readonly string[];
-  readonly create_timestamp?: string;
-  readonly parent?: {
-    readonly pool: string;
-    readonly pool_namespace?: string;
-    readonly image: string;
-    readonly id?: string;
-    readonly snapshot: string;
-    readonly overlap: number;
-  };
-}
-
-export interface RbdSnapshot {
-  readonly id: number;
-  readonly name: string;
-  readonly size: number;
-  readonly timestamp: string;
-  readonly namespace?: { readonly type: string };
-}
-
 export const isRbd = (name: string): boolean => name.startsWith('rbd:');
 
 export function parseRbd(text: string): RbdName {
-  const [spec = '', ...options] = text
-    .slice('rbd:'.length)
-    .split(/(?<!\\):/)
-    .map((part) => part.replaceAll(/\\(.)/g, '$1'));
+  const parts = text.slice('rbd'.length).matchAll(/:((?:\\.|[^:])*)/gs);
+  const [spec = '', ...options] = Array.from(parts, ([, part]) => part!.replaceAll(/\\(.)/gs, '$1'));
   const [, pool, namespace = '', image, snapshot = null] =
     /^([^/@]+)\/(?:([^/@]+)\/)?([^/@]+)(?:@(.+))?$/.exec(spec) ?? [];
   if (pool === undefined || image === undefined) {
@@ -96,13 +70,18 @@ export function runRbd(name: RbdName, args: readonly string[], ...operands: stri
   return runCeph('rbd', name, [...args, '--', specOf(name), ...operands]);
 }
 
-async function queryRbd<Result>(name: RbdName, ...args: string[]): Promise<Result> {
-  return JSON.parse(await runRbd(name, [...args, '--format=json']));
+export async function queryRbd<Command extends keyof RbdOutputs>(
+  name: RbdName,
+  command: Command,
+  ...args: string[]
+): Promise<RbdOutputs[Command]> {
+  const output = await runRbd(name, [...command.split(' '), ...args, '--format=json']);
+  return parseRbdOutput(command, output, describeRbd(name));
 }
 
 /** Refuses the target of a live migration, whose change lists miss the data that is still in the old image. */
 export async function rbdInfo(name: RbdName): Promise<RbdInfo> {
-  const info = await queryRbd<RbdInfo>(name, 'info');
+  const info = await queryRbd(name, 'info');
   if (!info.features?.includes('migrating')) return info;
   throw new ArchipelagoError('in-use', `${describeRbd(name)} is in an RBD migration`, {
     hint: 'end it with `rbd migration execute` and `commit`, or with `abort`',
@@ -111,7 +90,7 @@ export async function rbdInfo(name: RbdName): Promise<RbdInfo> {
 
 /** Returns the image's snapshots, oldest first. Those of groups and mirrors are included, but cannot be opened. */
 export async function allRbdSnapshots(name: RbdName): Promise<RbdSnapshot[]> {
-  const all = await queryRbd<RbdSnapshot[]>({ ...name, snapshot: null }, 'snap', 'ls', '--all');
+  const all = await queryRbd({ ...name, snapshot: null }, 'snap ls', '--all');
   return all.sort((a, b) => a.id - b.id);
 }
 
@@ -152,7 +131,7 @@ export async function rbdChanges(
 ): Promise<ByteRange[]> {
   const list = (from: string | null, ...args: string[]) => {
     const start = from === null ? [] : [`--from-snap=${from}`];
-    return queryRbd<ByteRange[]>(name, 'diff', '--rbd_concurrent_management_ops=64', ...start, ...args);
+    return queryRbd(name, 'diff', '--rbd_concurrent_management_ops=64', ...start, ...args);
   };
   if (info.features?.includes('fast-diff') && info.flags?.length === 0) {
     const starts = mayHaveRollback ? [since, null] : [since];
@@ -165,10 +144,7 @@ export async function rbdChanges(
 /** Throws `in-use` if the image has a lock, or more watchers than the `ownWatchers` of this process. */
 export async function refuseRbdInUse(name: RbdName, hint: string, ownWatchers = 0): Promise<void> {
   const image = { ...name, snapshot: null };
-  const [{ watchers }, locks] = await Promise.all([
-    queryRbd<{ watchers: { address: string }[] }>(image, 'status'),
-    queryRbd<{ id: string; locker: string; address: string }[]>(image, 'lock', 'ls'),
-  ]);
+  const [{ watchers }, locks] = await Promise.all([queryRbd(image, 'status'), queryRbd(image, 'lock ls')]);
   const what = describeRbd(image);
   if (watchers.length > ownWatchers) {
     const hosts = [...new Set(watchers.map(({ address }) => address.replace(/:\d+\/\d+$/, '')))].join(', ');

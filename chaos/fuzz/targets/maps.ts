@@ -108,7 +108,7 @@ function checkNextHeaders(header: VolumeHeader): void {
 }
 
 function sampleWriter(mutator: Mutator): WriterRecord {
-  const node = mutator.pick(['a', 'nœud-1', 'n'.repeat(255)]);
+  const node = mutator.pick(['a', 'node-1', 'n'.repeat(255)]);
   return { term: { epoch: EPOCH, count: 1 + mutator.below(9) }, client: mutator.pick([1, 2 ** 48 - 1]), node };
 }
 

@@ -1,7 +1,8 @@
-/** The superblock, and what an encrypted store adds: key slots, sealed pages and records, and encrypted sectors. */
+/** The superblock, the list of classes, and what encryption adds: key slots, sealed data and encrypted sectors. */
 import assert from 'node:assert/strict';
 import { hash } from 'node:crypto';
 import { ArchipelagoError, type Generation, hex16, SECTOR_BYTES, type VolumeId } from '../../../src/base/index.ts';
+import { decodeClassList, encodeClassList, withClosed } from '../../../src/blocker/classes/class-list.ts';
 import { unlockStore } from '../../../src/blocker/encryption/unlock.ts';
 import { portableCipher } from '../../../src/blocker/encryption/xts.ts';
 import { encryptStore, installedCipher, type NodeStore } from '../../../src/blocker/index.ts';
@@ -9,6 +10,7 @@ import { decodeSuperblock, encodeSuperblock } from '../../../src/blocker/superbl
 import { addSlot, type SlotFiles } from '../../../src/crypto/key-slots.ts';
 import { MasterKey } from '../../../src/crypto/master-key.ts';
 import { RecordCodec } from '../../../src/mapper/table/core/record-codec.ts';
+import { parseSealedBackup, sealBackup, unsealBackup } from '../../../src/recovery/registry-backup/sealed-backup.ts';
 import { MemoryFiles } from '../../fixtures/memory-target.ts';
 import type { Mutator } from '../mutator.ts';
 
@@ -25,6 +27,28 @@ export function fuzzSuperblock(mutator: Mutator): void {
   const reread = decodeSuperblock(encodeSuperblock('store', found), 'store', 'the superblock', null);
   // JSON has -0, which equals 0.
   assert.equal(JSON.stringify(reread), JSON.stringify(found));
+}
+
+const CLASSES = [
+  { id: 1, name: 'cold', pool: 'blocks-ec', s3Name: 'GLACIER' },
+  { id: 2, name: 'old', pool: 'disks', closedAt: 3 },
+];
+
+export function fuzzClassList(mutator: Mutator): void {
+  const sample = JSON.parse(Buffer.from(encodeClassList({ revision: 4, classes: CLASSES })).toString());
+  const list = decodeClassList(mutator.bytes(Buffer.from(mutator.json(sample)), 0.1));
+  assert.deepEqual(decodeClassList(encodeClassList(list)), list);
+  assert.equal(withClosed(list, 'cold').length, list.classes.length);
+}
+
+export function fuzzSealedBackup(mutator: Mutator): void {
+  const plain = Buffer.from('a registry backup');
+  const file = sealBackup(plain, CLUSTER_ID, master, [Buffer.alloc(8)]);
+  const end = file.indexOf('\n');
+  const header = Buffer.from(mutator.json(JSON.parse(file.toString('utf8', 0, end)), 0.6));
+  const backup = parseSealedBackup(mutator.bytes(Buffer.concat([header, file.subarray(end)]), 0.5), 'the file');
+  if (backup === null) throw new ArchipelagoError('invalid-argument', 'the file is not sealed');
+  assert.deepEqual(unsealBackup(backup, master, 'the file'), plain);
 }
 
 const USER_KEY = Buffer.from('the key of a user');

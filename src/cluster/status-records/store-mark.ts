@@ -62,7 +62,11 @@ export function storeMarkFile(raftDirectory: string): StoreMarkFile {
       if (!pathExists(path)) return null;
       const [json = '', checksum] = readFileSync(path, 'utf8').split('\n');
       if (json === '' || checksum !== String(crc32(json))) return null;
-      return storedSchema.safeParse(JSON.parse(json)).data ?? null;
+      try {
+        return storedSchema.parse(JSON.parse(json));
+      } catch {
+        return null;
+      }
     },
     async write(mark) {
       const json = JSON.stringify({ formatVersion: FORMAT_VERSION, ...mark });

@@ -153,7 +153,8 @@ export class RecordedLengths implements ObjectLengths {
     if (bytes === null || bytes.length < HEAD_BYTES || (bytes.length - HEAD_BYTES) % ENTRY_BYTES !== 0) return null;
     const view = viewOf(bytes);
     const isIntact = view.getUint32(0) === crc32(bytes.subarray(4)) && view.getUint32(4) === VERSION;
-    return isIntact && readCounter(view, 8) === generation ? this.tables.set(generation, view) : null;
+    const isValid = isIntact && view.getBigUint64(8) === BigInt(generation) && hasValidIndexes(view);
+    return isValid ? this.tables.set(generation, view) : null;
   }
 
   /** A missing object is not truncated: GC may have removed it. */
@@ -170,6 +171,12 @@ export class RecordedLengths implements ObjectLengths {
 }
 
 const countOf = (table: DataView) => (table.byteLength - HEAD_BYTES) / ENTRY_BYTES;
+
+/** A counter has at most 53 bits. */
+function hasValidIndexes(table: DataView): boolean {
+  for (let at = HEAD_BYTES; at < table.byteLength; at += ENTRY_BYTES) if (table.getUint32(at) >= 2 ** 21) return false;
+  return true;
+}
 
 function entryAt(table: DataView, place: number) {
   const at = HEAD_BYTES + place * ENTRY_BYTES;
