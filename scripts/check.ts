@@ -6,8 +6,11 @@ import { forEachBounded } from '../src/base/index.ts';
 
 const SOURCES = ['src', 'test', 'bench', 'chaos', 'scripts'].filter((folder) => existsSync(folder));
 
+/** Each checker of tsc infers the types of all schemas again. The other steps need half of the cores. */
+const CHECKERS = Math.min(4, Math.ceil(availableParallelism() / 2));
+
 const STEPS: readonly { name: string; command: string; args: readonly string[] }[] = [
-  { name: 'types (tsc)', command: 'tsc', args: ['-p', 'tsconfig.json'] },
+  { name: 'types (tsc)', command: 'tsc', args: ['-p', 'tsconfig.json', '--checkers', String(CHECKERS)] },
   { name: 'types of the browser code (tsc)', command: 'tsc', args: ['-p', 'src/gateway/web'] },
   { name: 'lint and format (biome)', command: 'biome', args: ['check', '--error-on-warnings'] },
   {
