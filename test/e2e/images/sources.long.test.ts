@@ -68,6 +68,14 @@ async function hold(name: string, ...options: string[]): Promise<void> {
   await Promise.race([once(child.stdout, 'data'), closed.then(() => Promise.reject(new Error('qemu-io has failed')))]);
 }
 
+/** Calls a function of src/images as an unprivileged user, and returns the message of its error. */
+function refusalWithoutRoot(file: string, name: string, argument: unknown): Promise<string> {
+  const script = `const { ${name} } = await import('${join(import.meta.dirname, '../../../src/images', file)}');
+    process.setgroups([]), process.setgid(65534), process.setuid(65534);
+    await ${name}(${JSON.stringify(argument)}).catch(({ message }) => console.log(message));`;
+  return run(process.execPath, ['--input-type=module', '--eval', script]);
+}
+
 async function loopDevice(name: string, options = ''): Promise<string> {
   const device = (await sh(`losetup --find --show ${options} ${name}`)).trim();
   onTestFinished(async () => void (await run('losetup', ['-d', device])));
@@ -156,6 +164,26 @@ requireTools(['root', 'qemu-img', 'qemu-io', 'qemu-nbd', 'qemu-system-x86_64', '
         await expect(destination(device)).rejects.toThrow(/qemu-io \(process \d+\) has it open$/);
         await hold('node', '-f', 'raw');
         await expect(open(device)).rejects.toThrow(/qemu-io \(process \d+\) has it open for writing$/);
+      });
+
+      it('refuses a device beside a QEMU that the user cannot inspect', async () => {
+        await sh('truncate -s 1M disk.raw');
+        const device = await loopDevice('disk.raw');
+        await sh(`cp -a ${device} node; cp -a ${device} own; chmod a+rx . own`);
+        await hold('node', '-f', 'raw');
+        expect(await refusalWithoutRoot('file-guard.ts', 'guardSource', at('own'))).toContain('may not inspect qemu');
+      });
+
+      it('refuses a last pass beside an unreadable file that may be a newer overlay', async () => {
+        await sh(`qemu-img create -f qcow2 old.qcow2 1M; qemu-img create -f qcow2 -b old.qcow2 -F qcow2 new.qcow2
+          ln -s nowhere dangling; chmod 755 . old.qcow2; chmod 600 new.qcow2`);
+        const refusal = () =>
+          refusalWithoutRoot('history/file-top.ts', 'refuseUnlessTop', { path: at('old.qcow2'), what: 'old' });
+        expect(await refusal()).toMatch(/^cannot check whether old is the top of its chain: .*new.qcow2/);
+        await sh('touch -d yesterday new.qcow2');
+        expect(await refusal()).toBe('');
+        await sh('chmod 711 .');
+        expect(await refusal()).toContain('cannot check');
       });
     });
 
