@@ -141,6 +141,25 @@ requireTools(['qemu-img'])('a backing chain as a source of steps', () => {
     expect(await isKept(recreate)).toEqual([true, true, false, false]);
   });
 
+  it('keeps the identities through the changes of owner and mode that libvirt makes', async () => {
+    const chain = await threeLayers();
+    const before = await identitiesOf(chain);
+    await run('sh', ['-c', 'chown "$(id -u)" "$0"/*.qcow2 && chmod 640 "$0"/*.qcow2', chain.directory]);
+    expect(await identitiesOf(chain)).toEqual(before);
+  });
+
+  it.each([
+    ['a new file with the same mtime', '@1700000000', 'rm base.qcow2; cp -p other base.qcow2'],
+    ['an overwrite with the mtime of a reproducible build', '@1', 'cp -p other base.qcow2'],
+  ])('changes the identities after %s', async (_, mtime, replace) => {
+    const chain = await threeLayers();
+    const sh = (script: string) => run('sh', ['-ec', `cd "$0"; ${script}`, chain.directory]);
+    await sh(`cp base.qcow2 other; qemu-io -c 'write -P 9 0 4k' other; touch -d ${mtime} base.qcow2 other`);
+    const [before] = await identitiesOf(chain);
+    await sh(replace);
+    expect(await identitiesOf(chain)).not.toContain(before);
+  });
+
   it('changes the identity of a layer with its data file', async () => {
     const chain = newChain();
     await CHAIN_CASES['a data file and version 2']!(chain);

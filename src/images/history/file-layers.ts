@@ -1,9 +1,10 @@
 /**
  * Opens the layers of a backing chain as states with identities.
  *
- * A layer's identity covers the real path, inode, size and ctime of its files, and the identity of the layer below. No
- * program can change a file without changing its ctime. An internal snapshot never changes, so its identity has its id
- * and date instead of the file's size and ctime.
+ * A layer's identity covers the real path, inode, birth time, size and mtime of its files, and the identity of the
+ * layer below. It omits the ctime, which libvirt changes with the owner or label whenever a guest starts or stops. A
+ * write sets the mtime, and a copy that preserves it brings that of its own content. An internal snapshot never
+ * changes, so its identity has its id and date instead of the file's size and times.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { realpath, stat } from 'node:fs/promises';
@@ -15,6 +16,9 @@ import { type Qcow2Snapshot, qcow2Snapshots, withActiveSnapshot } from '../qcow2
 import { optionsOf, qemuError } from '../qemu-nbd.ts';
 import { serveSource } from '../source-server.ts';
 import { FileState, type OwnContent, type ReadContext } from './file-state.ts';
+
+/** Reproducible builds give all their files one mtime, such as 1970 or 1980. No real one is this old. */
+const OLDEST_REAL_MTIME_MS = Date.UTC(2001, 0);
 
 export interface FileLayer {
   readonly path: string;
@@ -80,7 +84,10 @@ async function placeOf(path: string): Promise<string> {
 async function versionOf(path: string): Promise<string> {
   const stats = await stat(path, { bigint: true });
   // Nothing shows whether a block device has changed, so it is never recognized.
-  return stats.isFile() ? `${await placeOf(path)} ${stats.size} ${stats.ctimeNs}` : randomUUID();
+  if (!stats.isFile()) return randomUUID();
+  const changedNs = stats.mtimeMs < OLDEST_REAL_MTIME_MS ? stats.ctimeNs : stats.mtimeNs;
+  // A new file may get the inode of a removed one.
+  return `${await placeOf(path)} ${stats.birthtimeNs} ${stats.size} ${changedNs}`;
 }
 
 async function diskSizeOf(image: string, what: string, signal: AbortSignal): Promise<number> {
