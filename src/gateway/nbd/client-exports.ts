@@ -20,6 +20,7 @@ import {
   isGuestExport,
   isHostDevice,
   isImportExport,
+  isPinnedExport,
   isRescueExport,
   openingIn,
   volumeOf,
@@ -67,6 +68,8 @@ export interface ClientLog {
   connect(id: VolumeId, connection: NewConnection): LoggedConnection;
   /** Returns an error if the client is reconnecting by a name that has passed to the volume `id`. */
   reconnectError(id: VolumeId, name: string, peer: Peer): ArchipelagoError | null;
+  /** Returns true if the process has sent requests on an open connection to the volume, and lacks no earlier one. */
+  isUsedBy(id: VolumeId, pid: number): boolean;
 }
 
 const UNKNOWN_PEER: NewConnection['peer'] = { isLocal: false, pid: null, address: '' };
@@ -186,7 +189,7 @@ export class ClientExports {
     const device = await this.open(exportName);
     // A new name or a replacement may have reached this process only during the open.
     refusal = this.outdatedError(device.volumeId, exportName) ?? errorFor(device.volumeId);
-    refusal ||= this.importError(device.volumeId, exportName);
+    refusal ||= this.importError(device.volumeId, exportName) ?? this.secondUseError(device, exportName);
     if (refusal) {
       await device.close();
       throw refusal;
@@ -211,6 +214,21 @@ export class ClientExports {
     const record = this.registry.catalog.visible(id);
     if (record === null || record.name === volumeOf(exportName) || expectsReplaced(exportName)) return null;
     return this.accessTo(record.id) === 'none' ? null : replacedError(record, 'not-found');
+  }
+
+  /**
+   * A QEMU that opens its own disk again is about to mirror it onto itself, which begins by zeroing it. A client with
+   * several connections opens them before its first request, and a reconnect replaces a lost one. Only the export
+   * identifies a guest, because the node's sandbox hides the programs of other users.
+   */
+  private secondUseError({ volumeId, readOnly, hasOneWriter }: Device, exportName: string): ArchipelagoError | null {
+    const { pid } = this.peer;
+    if (pid === null || readOnly || !hasOneWriter || !isPinnedExport(exportName)) return null;
+    if (!this.registry.clients?.isUsedBy(volumeId, pid)) return null;
+    const message = `process ${pid} already uses this volume, and a copy onto itself would erase it`;
+    return new ArchipelagoError('in-use', message, {
+      hint: 'to attach it twice, run `archipelago volume writers NAME many`',
+    });
   }
 
   private importError(id: VolumeId | null, exportName: string): ArchipelagoError | null {

@@ -13,6 +13,8 @@
  * - `rescue/id:N` is for a backup or a rescue export of a snapshot. It also serves the blocks on the damage record.
  * - `import/id:N/RUN` is the only export of an unfinished volume, for the pass RUN of its import.
  *
+ * A process must open all its connections to a pinned or guest export before its first request.
+ *
  * An export with an OPENING is served only while the node has had the volume open since that opening: after a later
  * one, the client's page cache would be stale.
  */
@@ -68,6 +70,11 @@ export function deviceTokenIn(exportName: string): string | null {
 
 export function isMountToken(token: string): boolean {
   return token.startsWith('mount-');
+}
+
+/** Includes the guest export. */
+export function isPinnedExport(exportName: string): boolean {
+  return PINNED.test(exportName) || isGuestExport(exportName);
 }
 
 export function isGuestExport(exportName: string): boolean {

@@ -12,6 +12,8 @@ export interface Entry extends Omit<StoredClient, 'volume' | 'state'> {
   isUndecided?: boolean;
   /** Its process would reconnect by itself when the connection was lost. */
   wasGuest?: boolean;
+  /** The most connections that the client has had at once, to which it may return. */
+  mostLinks?: number;
   /** Absent if the entry has changed since it was last saved. */
   stored?: StoredClient | undefined;
 }

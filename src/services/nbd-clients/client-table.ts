@@ -88,6 +88,8 @@ export class ClientTable implements ClientLog, KnownClients {
   private previous = new Map<number, StoredClient[]>();
   /** The volumes that had an unknown client before the start, and none since, with their disconnect orders by then. */
   private readonly unconfirmed = new Map<VolumeId, number>();
+  /** The connections that have had a request, or may have had one in the previous data process. */
+  private readonly usedLinks = new WeakSet<Link>();
   private startedMs = 0;
   private nextSweep: { readonly atMs: number; readonly timer: Timer } | null = null;
 
@@ -221,6 +223,13 @@ export class ClientTable implements ClientLog, KnownClients {
     return new ArchipelagoError('not-found', message, { hint: `restart the client, or attach id:${id}` });
   }
 
+  isUsedBy(id: VolumeId, pid: number): boolean {
+    const identity = this.identifyProcess(pid);
+    const { links = [], mostLinks = 0 } = this.of(id).find((each) => isDeepStrictEqual(each.identity, identity)) ?? {};
+    const open = links.filter(({ isOpen }) => isOpen);
+    return open.length >= mostLinks && open.some((link) => this.usedLinks.has(link));
+  }
+
   // ---- connections ----
 
   connect(volume: VolumeId, details: NewConnection): LoggedConnection {
@@ -243,6 +252,7 @@ export class ClientTable implements ClientLog, KnownClients {
     let entry = earlier ?? this.create(volume, identity, details);
     entry.isUndecided = isConnection && earlier === undefined;
     this.join(entry, link, isResumed);
+    if (isResumed) this.usedLinks.add(link);
     if (identity.kind === 'process' && !isResumed && this.findDisplaced(volume, identity, hasExportOf(link)))
       entry.client.saved.resets = DISPLACED_RESETS;
     const timer = pid === null ? null : this.options.clock.setTimer(DAEMONIZE_MS, () => this.checkProcess(entry));
@@ -254,6 +264,7 @@ export class ClientTable implements ClientLog, KnownClients {
       reservesName,
       isReconnect,
       begin: (readsStart) => {
+        this.usedLinks.add(link);
         if (!entry.isUndecided) return;
         entry.isUndecided = false;
         if (!readsStart) entry = this.continueLost(entry, link);
@@ -308,7 +319,9 @@ export class ClientTable implements ClientLog, KnownClients {
     const isReplaced = (lost: Link) =>
       !lost.isOpen && (isResumed ? lost.address === link.address : lost.name === link.name || !lost.reservesName);
     const replaced = entry.links.filter(isReplaced);
-    entry.links = [...entry.links.filter((each) => !replaced.includes(each)), link];
+    const kept = entry.links.filter((each) => !replaced.includes(each));
+    entry.mostLinks = Math.max(entry.mostLinks ?? 0, replaced.length, kept.filter(({ isOpen }) => isOpen).length + 1);
+    entry.links = [...kept, link];
     entry.lostMs = null;
     entry.isDismissed = false;
     void this.save(entry);

@@ -124,6 +124,9 @@ requireTools([...TOOLS, ...CEPH_TOOLS])('the guide to moving disks', () => {
     await once(host, LIVE_IN);
     expect((await host.cluster.info('live')).allocatedBytes).toBeLessThanOrEqual(12 * MIB);
     await repeatLater(host, guest, onRbd, ALL_IN);
+    // Without the block's checks, QEMU would mirror the volume onto itself.
+    const bare = 'virsh blockcopy $vm $disk --xml <(volume_xml) --reuse-external --transient-job --wait --pivot';
+    expect((await host.attempt(bare)).output).toContain('Denied by server');
 
     const onVolume = await guest.definition();
     await once(host, LIVE_OUT);

@@ -18,7 +18,11 @@ async function serveDisk() {
     save: async () => undefined,
     depart: ({ isVoluntary, hasWritten }) => departures.push({ isVoluntary, hasWritten }),
   };
-  const clients: ClientLog = { connect: () => connection as LoggedConnection, reconnectError: () => null };
+  const clients: ClientLog = {
+    isUsedBy: () => false,
+    connect: () => connection as LoggedConnection,
+    reconnectError: () => null,
+  };
   const catalog = new VolumeCatalog(new Map([[record.id, record]]), ids);
   const served = await serve(
     { disk: new RamVolume(MIB) },

@@ -359,6 +359,27 @@ describe('a disconnect order', () => {
   });
 });
 
+test('a process uses a volume from its first request until it loses the connection', () => {
+  const node = new Node();
+  const users = () => [GUEST, TOOL].filter((pid) => node.table.isUsedBy(DISK, pid));
+  const connection = node.table.connect(DISK, connectionOf(GUEST));
+  expect(users()).toEqual([]);
+  connection.begin(true);
+  expect(users()).toEqual([GUEST]);
+  connection.depart(LOST);
+  expect(users()).toEqual([]);
+  node.table.connect(DISK, connectionOf(TOOL, { isResumed: true }));
+  expect(users()).toEqual([TOOL]);
+});
+
+test('a process may open all its lost connections again', async () => {
+  const node = new Node();
+  for (const _ of [1, 2]) node.attach(GUEST);
+  await node.restart();
+  const reconnect = () => node.attach(GUEST) && node.table.isUsedBy(DISK, GUEST);
+  expect([reconnect(), reconnect()]).toEqual([false, true]);
+});
+
 describe('a name that has passed to another volume', () => {
   const errorFor = (node: Node, pid: number, volume = SUCCESSOR, name = 'disk') =>
     node.table.reconnectError(volume, name, { isLocal: true, pid })?.message;
