@@ -115,6 +115,8 @@ export class RadosClasses extends PooledClasses<ClassPool> implements StoreClass
     await superblocks.announceClasses();
     await superblocks.createClass(candidate);
     await placement.change((list) => withClass(list, definition));
+    // A concurrent removal may have released the pool since; see `releasePool`.
+    await superblocks.createClass(candidate);
   }
 
   async countObjects(className: string, limit: number): Promise<number> {
@@ -126,8 +128,17 @@ export class RadosClasses extends PooledClasses<ClassPool> implements StoreClass
     return count;
   }
 
+  /**
+   * A creation lists its class and then claims the pool, and this releases the pool and then reads the list. One of
+   * them thus gives a class that is created meanwhile its superblock, without which no process could open it.
+   */
   protected releasePool(pool: ClassPool): Promise<void> {
-    return pool.use(() => this.superblocks.removeClass(pool));
+    return pool.use(async () => {
+      await this.superblocks.removeClass(pool);
+      const successor = (await this.readList())?.classes.find((entry) => entry.pool === pool.name);
+      if (successor === undefined) return;
+      await this.superblocks.createClass({ className: successor.name, name: pool.name, number: pool.number });
+    });
   }
 
   async spaceOf(className: string): Promise<PoolSpace> {
