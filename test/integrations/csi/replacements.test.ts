@@ -111,6 +111,13 @@ describe('the resources of a surviving Kubernetes', () => {
     expect([items[0]!.metadata.labels, warnings]).toEqual([labels, [expect.stringContaining('Retain')]]);
   });
 
+  it('do not offer Delete again for a volume that has had Retain since an earlier replacement', async () => {
+    const old = volume('old-1', { persistentVolumeReclaimPolicy: 'Retain' });
+    const labels = { 'csi.archipelago/former-policy': 'Delete', team: 'web' };
+    const { items } = await replace({ ...old, metadata: { ...old.metadata, labels } });
+    expect(items[0]!.metadata.labels).toEqual({ team: 'web' });
+  });
+
   it('keep a snapshot whose VolumeSnapshot may be gone', async () => {
     const [, content] = dynamicSnapshot('old-1', 'old-2');
     expect((await replace(content!)).items).toMatchObject([{ spec: { deletionPolicy: 'Retain' } }]);

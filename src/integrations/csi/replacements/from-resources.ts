@@ -90,13 +90,19 @@ function replaceVolume(result: Replacements, old: PersistentVolume, volume: Inve
         `${formatQuantity(capacityBytes)}; grow it with \`archipelago volume resize\``,
     );
   // The claimRef keeps its uid: a bound claim accepts only a volume that has it.
-  const labels = { ...metadata.labels, [FORMER_POLICY_LABEL]: 'Delete' };
-  result.add(kind, deletes && !isReleased ? { ...metadata, labels } : metadata, {
+  result.add(kind, withFormerPolicy(metadata, deletes && !isReleased), {
     ...spec,
     csi: { ...spec.csi, volumeHandle: volume.handle },
     nodeAffinity: nodeAffinityOf(clusterId, spec.nodeAffinity?.required.nodeSelectorTerms),
     persistentVolumeReclaimPolicy: 'Retain',
   });
+}
+
+/** Drops the label of an earlier replacement, because an operator may have chosen `Retain` since. */
+function withFormerPolicy({ labels: old = {}, ...metadata }: Metadata, mayDelete: boolean): Metadata {
+  const { [FORMER_POLICY_LABEL]: _, ...others } = old;
+  const labels = mayDelete ? { ...others, [FORMER_POLICY_LABEL]: 'Delete' } : others;
+  return Object.keys(labels).length === 0 ? metadata : { ...metadata, labels };
 }
 
 /** The attacher reads the handle from the PersistentVolume, so a late detach would fence the new pod. */
