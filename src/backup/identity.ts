@@ -8,23 +8,33 @@ import { listHeaders } from './history/list.ts';
 import { refuseOriginalTarget } from './history/rollback.ts';
 import { lastIdOf } from './history/timeline.ts';
 import { isSameLocation } from './target/location.ts';
+import { refuseMissingMount } from './target/missing-mount.ts';
 import type { Target } from './target/target.ts';
 import { refuseOwnStore } from './target-warnings.ts';
+
+export interface PlainConsent {
+  /** Accepts a plain target although the store is encrypted. */
+  readonly allowPlain?: boolean | undefined;
+  /** Accepts a plain target at a location that was encrypted. */
+  readonly endsEncryption?: boolean | undefined;
+}
 
 /**
  * Initializes the target for backups, and returns its id. Writes nothing if the location is empty
  * although any volume was backed up there, or if it is plain although the cluster has any record of its encryption.
- * Starts no target in the cluster's own store. Without `allowPlain`, an encrypted cluster refuses every plain target.
- * An unconfirmed recovery refuses the targets of its original.
+ * Starts no target in the cluster's own store, or where a mount seems to be missing. An unconfirmed recovery refuses
+ * the targets of its original.
  */
-export async function prepareForBackup(context: ClusterContext, allowPlain = false): Promise<string> {
+export async function prepareForBackup(context: ClusterContext, consent: PlainConsent): Promise<string> {
   const { identity } = context.target;
   if (identity.id === null) await identity.open();
   if (!identity.isEmpty) await refuseUnconfirmed(context);
-  if (!identity.isEncrypted) await refusePlain(context);
+  if (!identity.isEncrypted && !consent.endsEncryption) await refusePlain(context);
   if (identity.isEmpty) await refuseEmptied(context);
-  if (!identity.isEncrypted && !allowPlain) await refuseEncryptedStore(context);
+  if (!identity.isEncrypted && !consent.allowPlain) await refuseEncryptedStore(context);
   if (identity.isEmpty) await refuseOwnStore(context);
+  if (identity.isEmpty && isAbsolute(context.target.name))
+    await refuseMissingMount(await context.target.canonicalName());
   const id = await identity.initialize();
   for (const warning of identity.defects) context.onWarning?.(warning);
   return id;

@@ -140,6 +140,6 @@ async function writeBackup(
 async function prepareTarget({ volume, allowPlain }: BackupRequest, context: ClusterContext): Promise<string> {
   // A mistyped volume name must not leave a new target behind.
   await context.client.request('volumeUri', { name: volume });
-  await prepareForBackup(context, allowPlain);
+  await prepareForBackup(context, { allowPlain });
   return targetKeyOf(context.target);
 }

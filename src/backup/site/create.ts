@@ -21,7 +21,7 @@ type Options = Pick<BackupRequest, 'full' | 'chunkSize' | 'targetKey'> & { reado
 
 export async function createSiteBackup(request: SiteBackupRequest, context: ClusterContext): Promise<SiteBackup> {
   const { full, chunkSize, parallel = PARALLEL_VOLUMES } = request;
-  await prepareForBackup(context, request.allowPlain);
+  await prepareForBackup(context, { allowPlain: request.allowPlain });
   const ofTarget = await targetWarnings(context);
   const options = { full, chunkSize, run: randomId(), targetKey: await targetKeyOf(context.target) };
   const executor = new LocalExecutor(options, parallel, context);

@@ -2,6 +2,7 @@
 
 import type { TargetAccess } from '../../api/backups/backups.ts';
 import type { TransferProgress } from '../../api/client/transfer-job.ts';
+import type { PlainConsent } from '../../backup/identity.ts';
 import { type OperationName, operationOf, type RequestOf, type ResultOf } from '../../backup/operations.ts';
 import type { Holdings, ObjectSearch } from '../../backup/site/holdings.ts';
 import type { ComparisonRequest, RunComparison } from '../../backup/site/run-comparison.ts';
@@ -34,11 +35,10 @@ export interface TargetCall {
   readonly target: TargetReference;
 }
 
-export interface Preparation {
+/** The consent applies only with `isForBackups`. */
+export interface Preparation extends PlainConsent {
   /** Compares the location with the cluster's records of it. */
   readonly isForBackups?: boolean;
-  /** With `isForBackups`, accepts a plain target although the store is encrypted. */
-  readonly allowPlain?: boolean | undefined;
   readonly mustExist?: boolean;
   /** A standby can follow a target that refuses its pins. */
   readonly mayBeFull?: boolean;

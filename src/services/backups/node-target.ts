@@ -61,7 +61,7 @@ export async function prepareNodeTarget(
     throw new ArchipelagoError('not-found', `there is no backup target at ${target.name}`, {
       hint: 'check that its file system is mounted; to start a new target there, run `archipelago backup init`',
     });
-  const id = await (call.isForBackups ? prepareForBackup(context, call.allowPlain) : target.identity.initialize());
+  const id = await (call.isForBackups ? prepareForBackup(context, call) : target.identity.initialize());
   const lackOfSpace = await probeTarget(target).then(
     () => [],
     (error: unknown) => {

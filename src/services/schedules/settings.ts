@@ -88,7 +88,9 @@ export async function updateSchedule(
   const allowPlain = isPlainRequested || (isSame && previous.allowPlain);
   const request = reference && {
     target: { ...reference, key, encrypted: allowPlain ? false : previous?.encrypted },
-    isForBackups: !allowPlain,
+    isForBackups: true,
+    allowPlain,
+    endsEncryption: allowPlain,
     mustExist: isSame,
   };
   const { target, ...report } = request ? await prepareTarget(cluster, options, request, signal) : NO_TARGET;

@@ -77,6 +77,10 @@ daemonTest("starts no target where another volume's is gone, or inside the store
   const schedule = ['schedule', 'create', 's', '--all', '--cron', '@yearly', '--keep', '1', '--to', inside];
   for (const result of [await create('fresh', inside), await run(...schedule)])
     expect(result).toMatchObject(failure('conflict', 'inside the store directory'));
+  await run(...schedule.with(-1, `${target}-2`));
+  const update = (to: string) => run('schedule', 'update', 's', '--to', to, '--allow-plain');
+  expect(await update(inside)).toMatchObject(failure('conflict', 'inside the store directory'));
+  expect(await update(target)).toMatchObject(failure('not-found', "'payroll' was backed up there before"));
   expect([target, inside].filter(existsSync)).toEqual([]);
   for (const location of [target, inside]) {
     await run('backup', 'init', location);

@@ -139,6 +139,7 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     expect(await host.run('archipelago trash retention')).toContain('for 24h');
     await host.run(`install -d -o archipelago -g archipelago -m 0700 /mnt/backups
       archipelago volume label imported tier=gold
+      archipelago backup init /mnt/backups
       archipelago schedule create nightly --label tier=gold --cron @yearly --keep 1 --to /mnt/backups
       archipelago backup create cloned --to /mnt/backups; archipelago schedule run nightly`);
     const [, scheduled] = JSON.parse(await host.run('archipelago backup ls --from /mnt/backups --json'));
