@@ -282,6 +282,29 @@ requireTools(['root', 'perl-json', 'qemu-system-x86_64', 'qemu-img'])('the Proxm
     },
   );
 
+  daemonTest("keeps a destroyed guest's protected disk from the next guest with its id", async () => {
+    const host = await addStorage();
+    const disk = await host.allocate(100, 1024);
+    await host.call('volume_snapshot', disk, 's');
+    const { id } = await cluster().info(`${host.storage}.${disk}`);
+    await cluster().json('volume', 'protect', `id:${id}`);
+    host.title = 'task UPID:here:00001234:00005678:6B4F0000:qmdestroy:100:root@pam:';
+    await host.call('free_image', disk);
+    await host.call('status');
+    expect(await host.list(100)).toEqual([]);
+    expect(await volumesOf(cluster(), host.storage)).toEqual([`removed-${id}.${disk}`, `${disk}@s`]);
+    const next = await host.allocate(100, 1024);
+    expect(await errorOf(host, 'volume_rollback_is_possible', next, 's')).toContain('snapshot');
+    await host.call('free_image', next);
+    expect(await volumesOf(cluster(), host.storage)).toHaveLength(2);
+
+    await cluster().json('volume', 'unprotect', `id:${id}`);
+    await eventually('the removal is complete', async () => {
+      await host.call('status');
+      return (await volumesOf(cluster(), host.storage)).length === 0;
+    });
+  });
+
   daemonTest('keeps a guest on its disk through a crash of the data process, by default', async () => {
     const alone = await startCluster({ nodes: 1 });
     const host = await new ProxmoxHost(alone, 'n1', 'pve').add();

@@ -12,6 +12,7 @@ my $request = $json->decode($ARGV[0]);
 my ($directory, $cluster_directory, $search_path) = map { /(.*)/ } $request->@{qw(directory clusterDirectory path)};
 local @ENV{qw(PATH ARCHIPELAGO_MAPPED)} = ($search_path, "$directory/mapped");
 local $ENV{PVE_MIGRATED_FROM} = $request->{migratedFrom} // '';
+local $0 = $request->{title} // $0;
 delete local @ENV{qw(IFS CDPATH ENV BASH_ENV)};
 
 sub PVE::Storage::APIVER { return $request->{api} }

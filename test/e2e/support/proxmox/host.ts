@@ -46,6 +46,8 @@ export class ProxmoxHost {
   guests: Record<number, { node: string; type?: 'qemu' | 'lxc'; config?: string }> | null = null;
   /** The source host, while `qm start --migratedfrom` runs. */
   migratedFrom: string | null = null;
+  /** The title of the process, while a task runs. */
+  title: string | null = null;
 
   constructor(cluster: Cluster, node: string, storage: string, config: StorageConfig = {}, clusterDirectory?: string) {
     this.storage = storage;
@@ -67,9 +69,9 @@ export class ProxmoxHost {
   async try<Value>(method: string, ...rest: unknown[]): Promise<Response<Value>> {
     const order = Object.entries(LEADING_ARGUMENTS).find(([, methods]) => methods.split(' ').includes(method))?.[0];
     const leading = order?.split(',').map((kind) => (kind === 'id' ? this.storage : this.config)) ?? [];
-    const { directory, clusterDirectory, api, guests, migratedFrom } = this;
+    const { directory, clusterDirectory, api, guests, migratedFrom, title } = this;
     const request = {
-      ...{ method, directory, clusterDirectory, api, guests, migratedFrom, arguments: [...leading, ...rest] },
+      ...{ method, directory, clusterDirectory, api, guests, migratedFrom, title, arguments: [...leading, ...rest] },
       wantsList: LIST_METHODS.includes(method) || (method === 'volume_size_info' && rest.length > 1),
       storages: { [this.storage]: this.config },
       path: `${dirname(LAUNCHER)}:${dirname(process.execPath)}:/usr/sbin:/usr/bin:/sbin:/bin`,

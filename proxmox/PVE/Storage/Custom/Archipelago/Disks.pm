@@ -11,7 +11,7 @@ use List::Util qw(any first);
 use POSIX qw(ceil);
 use PVE::Storage::Custom::Archipelago::Classes qw(class_field has_storage_class);
 use PVE::Storage::Custom::Archipelago::Devices qw(mapped_snapshots release_path unmap_device);
-use PVE::Storage::Custom::Archipelago::Guests qw(may_serve_guest);
+use PVE::Storage::Custom::Archipelago::Guests qw(is_destroying_guest may_serve_guest);
 use PVE::Storage::Custom::Archipelago::Removals qw(defer_removal removal_labels);
 use PVE::Storage::Custom::Archipelago::Snapshots qw(follow_rename get_snapshot orphaned_snapshots snapshots_of);
 use PVE::Storage::Custom::Archipelago::Storage qw(is_temporary_disk);
@@ -63,7 +63,8 @@ sub move_disk {
 }
 
 # Removes a disk, and returns the snapshots that the caller must remove. A refusal thus leaves them intact. Only a disk
-# that is protected or may serve a guest is refused: any other obstacle defers the removal.
+# that may serve a guest is refused, or one that is protected while its guest stays. Any other obstacle defers the
+# removal.
 sub remove_disk {
     my ($storage, $name) = @_;
     my $volume = $storage->find($name);
@@ -73,15 +74,21 @@ sub remove_disk {
         $storage->within($DELETION_SECONDS)->remove($volume, is_temporary_disk($name)) if $volume;
         1;
     };
+    my $is_protected;
     if (!$is_removed) {
         my $obstacle = $@;
         if (my $current = $volume && $storage->find_fields($volume, ['protected'])) {
-            die $obstacle if $current->{protected} || may_serve_guest($storage, $volume);
+            $is_protected = $current->{protected};
+            die $obstacle if ($is_protected && !is_destroying_guest()) || may_serve_guest($storage, $volume);
             # The remedy in the error does not apply any more.
             warn 'deferring the removal: ', $obstacle =~ s/[.;] .*//r;
             defer_removal($storage, $volume, $name, is_temporary_disk($name));
         }
         release_path($storage, $_) for $name, mapped_snapshots($storage, $name);
+    }
+    if ($is_protected) {
+        warn "'$name' stays, with its snapshots, until `archipelago volume unprotect id:$volume->{id}`\n";
+        return;
     }
     warn "keeping the protected snapshot '$_->{name}'\n" for grep { $_->{protected} } @snapshots;
     return grep { !$_->{protected} } @snapshots;

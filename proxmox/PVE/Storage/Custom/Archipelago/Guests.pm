@@ -13,7 +13,9 @@ use PVE::INotify ();
 use PVE::Storage::Custom::Archipelago::Links qw(path_of);
 use PVE::Storage::Custom::Archipelago::Storage qw(parse_disk_name);
 
-our @EXPORT_OK = qw(command_line_of command_lines has_export may_serve_guest mentions monitor vmid_in);
+our @EXPORT_OK = qw(
+    command_line_of command_lines has_export is_destroying_guest may_serve_guest mentions monitor vmid_in
+);
 
 # The query runs under the cluster lock.
 my $QUERY_SECONDS = 3;
@@ -42,6 +44,11 @@ sub may_serve_guest {
         }
     }
     return 0;
+}
+
+# Returns true in a task that frees its guest's id even if a removal fails. Only the title of its process shows that.
+sub is_destroying_guest {
+    return scalar($0 =~ /\Atask UPID:(?:[^:]*:){4}(?:qm|vz)destroy:/);
 }
 
 # Returns the text of a guest's configuration. It is empty if the guest has just left that host.

@@ -47,7 +47,7 @@ sub defer_removal {
     $storage->within($CHANGE_SECONDS)->change($volume, 'rename', { name => $new_name }, @tolerated);
     my $renamed = $storage->find_fields($volume, ['name']) // return;
     $storage->node->fail("'$name' was not removed", 'see `archipelago health`') if $renamed->{name} ne $new_name;
-    warn "'$name' may still have a client. It is now named '$new_name', and will be removed when it has none\n";
+    warn "'$name' is now named '$new_name'. It may have a client or protection, and will be removed when it has none\n";
     return;
 }
 
