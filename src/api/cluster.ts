@@ -130,12 +130,15 @@ const summaryView = (z: Zod) =>
 
 const volumeList = (z: Zod) => z.array(z.object({ id: z.string(), name: z.string() }));
 
-const excludedMembers = (z: Zod) =>
-  z
-    .array(z.object({ account: z.string(), user: z.string(), sharedBy: z.array(z.string()) }))
-    .nullable()
-    .optional()
-    .describe('only if members lose access that shares give their account; null if the object index did not respond');
+const upgradeChange = (z: Zod) =>
+  z.object({
+    code: z.string(),
+    change: z.string(),
+    affected: z.array(z.string()).describe('the first 100 things that it affects, as text'),
+    count: z.number().describe('all that the check has found'),
+    unchecked: z.array(z.string()).describe('what the check has missed, and why; that may be affected too'),
+    step: z.string(),
+  });
 
 export type RegistryBackupView = Infer<typeof registryBackupView>;
 const registryBackupView = (z: Zod) =>
@@ -251,7 +254,7 @@ export const clusterOperations = {
   },
   upgradePlan: {
     route: 'GET /v1/cluster/upgrade',
-    summary: 'List the volumes and the members that the end of the upgrade would affect',
+    summary: 'List the changed defaults that affect the cluster, until its upgrade is finished',
     role: 'reader',
     response: (z) =>
       z.object({
@@ -271,7 +274,12 @@ export const clusterOperations = {
           })
           .optional()
           .describe('only if the upgrade starts the write log, which needs the `rados` store'),
-        excludedMembers: excludedMembers(z),
+        excludedMembers: z
+          .array(z.object({ account: z.string(), user: z.string(), sharedBy: z.array(z.string()) }))
+          .nullable()
+          .optional()
+          .describe('only if members lose access that shares give their account; null if the check has failed'),
+        changes: z.array(upgradeChange(z)).describe('each that affects the cluster, or may; empty from level 8'),
       }),
   },
   finishUpgrade: {
@@ -296,11 +304,7 @@ export const clusterOperations = {
       z.object({
         level: z.number(),
         manyWriters: volumeList(z).optional().describe('only if volumes were set to many writers'),
-        excludedMembers: excludedMembers(z),
-        warnings: z
-          .array(z.string())
-          .optional()
-          .describe('only if admin ports without TLS now serve only readers, or a node with clients is down'),
+        warnings: z.array(z.string()).optional().describe('only if a node with clients is down'),
       }),
   },
   invite: {

@@ -35,6 +35,10 @@ const nodeDiagnostics = (z: Zod) =>
       .string()
       .optional()
       .describe('only for an admin port beyond loopback without TLS or `http.insecure`; since 0.8.0'),
+    lacksTrustedProxies: z
+      .literal(true)
+      .optional()
+      .describe('only for a node with an object gateway, but without `objects.trustedProxies`; since 0.8.0'),
     workers: z.array(workerStatus(z)).optional().describe('the background work, only on the leader'),
   });
 

@@ -99,10 +99,23 @@ export async function withStoreKeys<Result>(
   if (store.kind === 'memory') return use(undefined);
   const key = await readStoreKey(store);
   if (store.kind === 'file') return use(await unlockFileStore(store.directory, clusterId, key));
+  return inspectCeph(store, clusterId, async (ceph) => use(await ceph.unlock(key)));
+}
+
+/** Returns the store's pools with optimized erasure coding. */
+export async function findOptimizedPools(store: NodeConfig['store'], clusterId: string): Promise<string[]> {
+  return store.kind === 'rados' ? inspectCeph(store, clusterId, (ceph) => ceph.optimizedPools()) : [];
+}
+
+async function inspectCeph<Result>(
+  store: RadosConfig,
+  clusterId: string,
+  use: (ceph: RadosInspector) => Promise<Result>,
+): Promise<Result> {
   const connection = { ...radosLocation(store, clusterId), onBlocklisted: () => undefined };
   const ceph = await RadosInspector.connect(connection, systemClock);
   try {
-    return await use(await ceph.unlock(key));
+    return await use(ceph);
   } finally {
     await ceph.close();
   }

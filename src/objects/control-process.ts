@@ -49,3 +49,5 @@ export { isTruncated, mayOmitCopiedDamage } from './scrub/findings.ts';
 export { findGranteeProblem } from './sharing/grantees.ts';
 export { accessOf, audiencesOf, GROUP_HEADER, readerOf } from './sharing/grants.ts';
 export { decodeRetention } from './trash/retention.ts';
+export { surveyBuckets } from './upgrade/bucket-survey.ts';
+export type { BucketConcern } from './upgrade/concerns.ts';

@@ -92,6 +92,13 @@ export class RadosInspector {
     );
   }
 
+  /** Returns those of the store's pools that have `allow_ec_optimizations`. */
+  async optimizedPools(): Promise<string[]> {
+    const optimized = (await poolDetails(this.client)).filter((pool) => hasFlag(pool, 'ec_optimizations'));
+    const own = [this.place.mapsPool, this.place.blocksPool];
+    return optimized.map(({ pool_name }) => pool_name).filter((name) => own.includes(name));
+  }
+
   /** The result is empty if no Ceph manager runs, in which case Ceph enforces no quota. */
   private async quotaUsage(pool: string): Promise<{ current_num_bytes?: number; current_num_objects?: number }> {
     try {

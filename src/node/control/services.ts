@@ -118,7 +118,7 @@ export function createServices(options: ServicesOptions) {
     skippedScans: () => gc.skipped,
   } satisfies Partial<Handlers<NodeMethods>>;
 
-  const own = { config, keys: options.keys, jobs, backupProcesses, exports };
+  const own = { config, keys: options.keys, jobs, backupProcesses, backupKeys, exports };
   const createAdmin = (others: Omit<AdminOptions, keyof typeof own>) => adminHandlers(cluster, { ...own, ...others });
 
   return { cluster, jobs, exports, ...drain, workers, gc, scopedGc, registryBackup, backupKeys, methods, createAdmin };

@@ -98,6 +98,10 @@ export function rangesOf(paths: readonly SharedPath[], admits: (share: SharedPat
   return ranges;
 }
 
+/** An inbox that has never had a marker, such as one that version 0.7.0 has shared, outlives its files. */
+export const isKeptInbox = ({ isFolder, grants, hasLostMarker }: SharedPath): boolean =>
+  isFolder && !hasLostMarker && grants.some(({ access }) => access === 'write');
+
 export const isFolderMarker = ({ contentType }: { readonly contentType: string }): boolean =>
   /^application\/(directory|folder|x-directory)\s*(;|$)/i.test(contentType);
 

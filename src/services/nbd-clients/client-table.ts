@@ -183,7 +183,13 @@ export class ClientTable implements ClientLog, KnownClients {
     const attached = this.of(volume).filter(isAttached);
     const refusedClients = attached.filter(({ client }) => client.saved.isRefused).length;
     const writingClients = attached.filter(({ client }) => client.saved.hasWritten).length;
-    return { ...(refusedClients > 0 && { refusedClients }), ...(writingClients > 0 && { writingClients }) };
+    const isOld = ({ exportName }: Link) => isHostDevice(exportName) && deviceTokenIn(exportName) === null;
+    const oldDevices = attached.filter(({ links }) => links.some(isOld)).length;
+    return {
+      ...(refusedClients > 0 && { refusedClients }),
+      ...(writingClients > 0 && { writingClients }),
+      ...(oldDevices > 0 && { oldDevices }),
+    };
   }
 
   /** Returns an entry for each of the volumes to which a client may reconnect. */

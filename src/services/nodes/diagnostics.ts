@@ -55,6 +55,7 @@ export class Diagnostics {
       openFileLimits: openFileLimits(dataPid()),
       gcIntervalMs: config.gc.intervalMs,
       ...(isUnprotectedPort(config.http) && { unprotectedAdminUrl: listenerUrl(config.http.listen!) }),
+      ...(config.objects?.trustedProxies === null && { lacksTrustedProxies: true as const }),
       ...(workers && { workers }),
       wallMs: clock.wallMs(),
     };

@@ -1,14 +1,12 @@
 /** The handlers for the cluster, its members and its invitations. */
 
 import type { AdminHandlers } from '../../api/handlers.ts';
-import { unprotectedPortWarnings } from '../../api/text/unprotected-ports.ts';
 import { removalWarning } from '../../api/voters.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { Invitations } from '../../cluster/membership/invitations.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
 import type { NodeKeys } from '../../daemon/node-keys.ts';
 import { keyFileOf } from '../../daemon/store-key.ts';
-import type { IndexCaller } from '../../objects/control-process.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import { firstUnconfirmedId } from '../schedules/unconfirmed-recovery.ts';
 import { summarize } from '../volumes/summary.ts';
@@ -16,20 +14,21 @@ import type { ClusterStatusOptions } from './cluster-status.ts';
 import type { Diagnostics } from './diagnostics.ts';
 import { drainHandlers } from './drain-handlers.ts';
 import { hostHandlers } from './hosts.ts';
-import { finishUpgrade, planUpgrade, planWriteLog, surveyMembers } from './upgrade.ts';
+import { finishUpgrade } from './upgrade.ts';
+import { surveyUpgrade, type UpgradeSources } from './upgrade-facts.ts';
 
-export interface ClusterOptions extends ClusterStatusOptions {
+export interface ClusterOptions extends ClusterStatusOptions, Omit<UpgradeSources, 'config'> {
   readonly invitations: Invitations;
   readonly members: MemberOperations;
   readonly diagnostics: Diagnostics;
-  readonly files: IndexCaller;
   readonly keys?: NodeKeys | undefined;
 }
 
 export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions) {
   const { registry, clock } = cluster;
-  const { config, raft, invitations, members, diagnostics, files } = options;
+  const { config, raft, invitations, members, diagnostics } = options;
   const isEncrypted = () => keyFileOf(config.store) !== undefined;
+  let survey: ReturnType<typeof surveyUpgrade> | null = null;
   return {
     clusterSummary: () => summarize(registry),
     identity: async () => ({
@@ -52,16 +51,14 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
       return { ...(await members.remove(node, query)), ...(warning !== null && { warnings: [warning] }) };
     },
     transferLeader: ({ body }) => members.transferLeader(body.to),
-    async upgradePlan() {
-      const [plan, survey] = await Promise.all([planUpgrade(cluster, isEncrypted()), surveyMembers(cluster, files)]);
-      return { ...plan, ...survey, ...planWriteLog(registry.level, config) };
+    upgradePlan() {
+      // Concurrent requests share one survey, because any reader can start it.
+      survey ??= surveyUpgrade(cluster, options).finally(() => (survey = null));
+      return survey;
     },
     async finishUpgrade({ body }) {
-      const survey = await surveyMembers(cluster, files);
       const { level, manyWriters, warnings } = await finishUpgrade(cluster, members, body, isEncrypted());
-      warnings.push(...unprotectedPortWarnings(await diagnostics.view()));
-      const exempted = manyWriters.length > 0 && { manyWriters };
-      return { level, ...exempted, ...survey, ...(warnings.length > 0 && { warnings }) };
+      return { level, ...(manyWriters.length > 0 && { manyWriters }), ...(warnings.length > 0 && { warnings }) };
     },
     invite: ({ body }) => invitations.invite(body),
     async listInvitations() {

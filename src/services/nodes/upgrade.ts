@@ -4,41 +4,29 @@
  */
 import type { Output } from '../../api/admin.ts';
 import type { Input } from '../../api/handlers.ts';
-import { ArchipelagoError, FEATURES, shortList, supports, type VolumeId, withTimeout } from '../../base/index.ts';
+import { ArchipelagoError, FEATURES, shortList, supports, type VolumeId } from '../../base/index.ts';
 import type { ClusterAccess } from '../../cluster/cluster-access.ts';
 import type { MemberOperations } from '../../cluster/membership/member-operations.ts';
 import type { NodeConfig } from '../../daemon/config.ts';
-import type { IndexCaller } from '../../objects/control-process.ts';
 import { LATEST_LEVEL, type Schedule, supportsLevel, type VolumeRecord } from '../../registry/index.ts';
-import { findExcludedMembers } from '../accounts/excluded-members.ts';
 import { lacksConsent } from '../schedules/plain-targets.ts';
 
 /** So many ids fit into one registry command. */
 const MAX_IDS_AT_RAISE = 3000;
 const SURVEY_TIMEOUT_MS = 5000;
-const INDEX_TIMEOUT_MS = 15_000;
 /** The slots of a node's write logs take up to this many times `volume.writeLogBytes`. */
 const LOG_SPACE_FACTOR = 4;
 
-/** An index that does not respond must not prevent the upgrade, which only reduces these members' access. */
-export async function surveyMembers({ registry, clock }: ClusterAccess, files: IndexCaller) {
-  if (supports(registry.level, 'adminShares')) return {};
-  try {
-    const survey = findExcludedMembers(registry, files);
-    await withTimeout(survey, INDEX_TIMEOUT_MS, clock);
-    const excludedMembers = await survey;
-    return excludedMembers.length === 0 ? {} : { excludedMembers };
-  } catch (error) {
-    if (!(error instanceof ArchipelagoError)) throw error;
-    return { excludedMembers: null };
-  }
-}
-
 /** Needs no quorum. */
-export async function planUpgrade(cluster: ClusterAccess, isEncrypted: boolean): Promise<Output<'upgradePlan'>> {
-  const { records, uncountedNodes } = await findSharedVolumes(cluster);
+export async function planUpgrade(cluster: ClusterAccess, isEncrypted: boolean) {
+  const { records, uncountedNodes, oldDevices } = await surveyClients(cluster);
   const plainSchedules = findPlainSchedules(cluster, isEncrypted).map(({ name }) => name);
-  return { manyWriters: listOf(records), uncountedNodes, ...(plainSchedules.length > 0 && { plainSchedules }) };
+  return {
+    manyWriters: listOf(records),
+    uncountedNodes,
+    oldDevices,
+    ...(plainSchedules.length > 0 && { plainSchedules }),
+  };
 }
 
 export function planWriteLog(
@@ -59,7 +47,7 @@ export async function finishUpgrade(
   const { registry } = cluster;
   const named: VolumeRecord[] = [];
   for (const name of new Set(names)) named.push(await findVolume(cluster, name));
-  const { records, uncountedNodes } = await findSharedVolumes(cluster);
+  const { records, uncountedNodes } = await surveyClients(cluster);
   const unresponsive = uncountedNodes.filter((node) => registry.node(node)?.alive);
   // The error for an older member comes first.
   if (unresponsive.length > 0 && registry.nodes().every(({ version }) => supportsLevel(version, LATEST_LEVEL)))
@@ -113,10 +101,13 @@ async function findVolume(cluster: ClusterAccess, name: string): Promise<VolumeR
   throw new ArchipelagoError('read-only', `'${record.name}' is not a volume`, { hint: 'only volumes have writers' });
 }
 
-/** Finds the volumes with several attached clients that have written, and the nodes that may have further ones. */
-async function findSharedVolumes(cluster: ClusterAccess) {
+/**
+ * Finds the volumes with several attached clients that have written, the devices that version 0.7.0 has mapped, and the
+ * nodes that may have further ones.
+ */
+async function surveyClients(cluster: ClusterAccess) {
   const { registry } = cluster;
-  if (supports(registry.level, 'oneWriter')) return { records: [], uncountedNodes: [] };
+  if (supports(registry.level, 'oneWriter')) return { records: [], uncountedNodes: [], oldDevices: [] };
   const nodes = cluster.members();
   const outcomes = await cluster.atNodes(nodes, 'stats', () => ({}), SURVEY_TIMEOUT_MS);
   const writers = new Map<VolumeId, number>();
@@ -126,6 +117,10 @@ async function findSharedVolumes(cluster: ClusterAccess) {
     !('error' in outcomes[place]!) && supportsLevel(registry.node(node)?.version ?? '', FEATURES.oneWriter);
   return {
     records: [...writers].flatMap(([id, count]) => (count > 1 && registry.byId(id)) || []),
+    oldDevices: outcomes.flatMap((outcome, place) => {
+      const ids = 'error' in outcome ? [] : outcome.value.flatMap(({ id, oldDevices }) => (oldDevices ? id : []));
+      return registry.byIds(ids).map(({ name }) => `${name} at node ${nodes[place]}`);
+    }),
     uncountedNodes: nodes.filter(
       (node, place) => !isCounted(node, place) && registry.volumesWithClientsAt(node).length > 0,
     ),

@@ -50,9 +50,13 @@ export function findSplitVolumes(volumes: readonly VolumeRecord[], groupBy: stri
   return partsByValue(volumes, groupBy).filter(isSplit).flat(2);
 }
 
+/** Returns those of the split volumes that need an account. */
+export const findSplitAccountless = (volumes: readonly VolumeRecord[], groupBy: string | undefined) =>
+  findSplitVolumes(volumes, groupBy).filter((volume) => accountOf(volume) === '');
+
 /** Returns the error of a run that cannot assign some volumes to their guest's group, or null. */
 export function findSplitGroups(volumes: readonly VolumeRecord[], groupBy: string | undefined) {
-  const apart = findSplitVolumes(volumes, groupBy).filter((volume) => accountOf(volume) === '');
+  const apart = findSplitAccountless(volumes, groupBy);
   if (apart.length === 0) return null;
   const message =
     `volumes without an account are not captured at the same instant as those of accounts with their value of ` +

@@ -3,10 +3,11 @@
  * older version.
  */
 
-import { describeExcludedMembers } from '../../api/text/excluded-members.ts';
 import { describeExempted } from '../../api/text/many-writers.ts';
-import { ArchipelagoError } from '../../base/index.ts';
+import { describeChanges } from '../../api/text/upgrade-changes.ts';
+import { ArchipelagoError, supports } from '../../base/index.ts';
 import { visible } from '../../terminal/text.ts';
+import { wrap } from '../../terminal/wrap.ts';
 import type { ReadyNode, StartingCluster } from './starting-cluster.ts';
 
 /** Resolves when every node is at the newest level. */
@@ -49,9 +50,14 @@ export async function finishUpgrade(
   if (members.length === 0 || isFinished || hasOtherMembers(members) || otherVersions(members, version).length > 0)
     return null;
   try {
-    const { level, manyWriters, excludedMembers } = await raise(starting, members);
-    for (const line of [...describeExempted(manyWriters), ...describeExcludedMembers(excludedMembers)])
-      note(visible(line));
+    const { node, view } = members[0]!;
+    if (!supports(view.level, 'oneWriter') && supports(view.latestLevel, 'oneWriter')) {
+      starting.beginStep('checking the changed defaults');
+      const { changes } = await starting.retry(node, (request) => request('upgradePlan'));
+      for (const line of describeChanges(changes, wrap).split('\n')) note(line);
+    }
+    const { level, manyWriters } = await raise(starting, members);
+    for (const line of describeExempted(manyWriters)) note(visible(line));
     return level;
   } catch (error) {
     if (interrupted.aborted) throw error;

@@ -56,6 +56,8 @@ export interface ClientCounts {
   readonly refusedClients?: number;
   /** The clients that have written, each counted once. */
   readonly writingClients?: number;
+  /** The host devices that version 0.7.0 has mapped. */
+  readonly oldDevices?: number;
 }
 
 /** The clients of this node. */

@@ -26,12 +26,12 @@ daemonTest('`cluster upgrade` lists the port, which then serves only readers wit
   await restartWith(`\n[http]\nlisten = "${mapped}:19990"\n`);
   expect(await statusOf(admin)).toBe(200);
 
-  const warnings = [expect.stringMatching(/:19990 of node n1 has no TLS/)];
-  expect(await cluster.json('cluster', 'upgrade')).toMatchObject({ warnings });
-  expect(await cluster.json('cluster', 'upgrade', '--finish')).toMatchObject({ warnings });
+  const change = { code: 'admin-ports', affected: [expect.stringMatching(/:19990 of node n1$/)] };
+  const listing = { changes: expect.arrayContaining([expect.objectContaining(change)]) };
+  expect(await cluster.json('cluster', 'upgrade')).toMatchObject(listing);
+  expect(await cluster.json('cluster', 'upgrade', '--finish')).toMatchObject(listing);
   expect([await statusOf(admin), await statusOf(reader)]).toEqual([403, 200]);
 
   await restartWith('insecure = true\n');
   expect(await statusOf(admin)).toBe(200);
-  expect(await cluster.json('cluster', 'upgrade')).toMatchObject({ warnings: [] });
 });

@@ -66,12 +66,13 @@ requireTools(['chromium'])('the Nodes page', () => {
 
   it('names the members who lose access before it finishes an upgrade', async () => {
     const [page, view] = [await open(), await cluster().admin('n1').request('clusterStatus')];
-    const excludedMembers = [{ account: 'partner', user: 'guest', sharedBy: ['lab', 'physics'] }];
-    const json = { manyWriters: [], uncountedNodes: [], excludedMembers };
+    const affected = ['partner:guest (shares of lab, physics)'];
+    const change = { code: 'account-shares', change: 'These members lose access.', step: 'Add them.', unchecked: [] };
+    const json = { manyWriters: [], uncountedNodes: [], changes: [{ ...change, affected, count: 1 }] };
     await page.route('**/v1/cluster/upgrade', (route) => route.fulfill({ json }));
     await showStatus(page, { ...view, level: view.latestLevel - 1 });
     await page.getByRole('button', { name: 'Finish the upgrade' }).click();
-    await page.getByRole('dialog').getByText('partner:guest, to shares of lab, physics').waitFor();
+    await page.getByRole('dialog').getByText(affected[0]!).waitFor();
     await inspect(page, 'finish-upgrade');
   });
 

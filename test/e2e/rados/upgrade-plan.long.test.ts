@@ -13,6 +13,7 @@ requireTools(CEPH_TOOLS)('cluster upgrade', () => {
       writeLog: { pool: 'maps', maxBytesPerNode: 2 ** 30 },
     });
     const { stdout } = await pipeline(cluster, 'archipelago cluster upgrade');
+    expect(stdout).not.toContain('[ec-optimizations]');
     expect(stdout).toMatch(/pool 'maps'.*up to 1G per node.*`volume.writeLogBytes = 0`/s);
     await cluster.json('cluster', 'upgrade', '--finish');
     expect(await cluster.json('cluster', 'upgrade')).not.toHaveProperty('writeLog');

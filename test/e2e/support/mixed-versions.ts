@@ -92,7 +92,7 @@ export async function expectUpgradeAndRollback(rolled?: readonly NodeName[]): Pr
   cluster.launcher = LAUNCHER;
   await cluster.up('--keep-level');
   expect((await cluster.status()).level).toBe(PREVIOUS_LEVEL);
-  expect(await cluster.json('cluster', 'upgrade', '--finish')).toEqual({ level: LATEST_LEVEL });
+  expect(await cluster.json('cluster', 'upgrade', '--finish')).toMatchObject({ level: LATEST_LEVEL });
   for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
   await expectObjects();
 

@@ -39,7 +39,7 @@ async function openAtFloor(sample: string, state: string): Promise<Cluster> {
 
 async function expectCluster(sample: string, state: string): Promise<void> {
   const cluster = await openAtFloor(sample, state);
-  expect(await cluster.json('cluster', 'upgrade', '--finish')).toEqual({ level: LATEST_LEVEL });
+  expect(await cluster.json('cluster', 'upgrade', '--finish')).toMatchObject({ level: LATEST_LEVEL });
   await cluster.killAll();
   await cluster.up();
   await expectData(cluster, sample);

@@ -31,7 +31,7 @@ daemonTest('an upgrade keeps shared disks writable, and later refusals are repor
   const writeShared = () => Promise.all(sharing.map((client) => client.write(0, PAGE)));
   await writeShared();
   expect(await textOf('volume', 'writers', 'idle', 'many')).toContain('--finish --many-writers');
-  expect(await textOf('cluster', 'upgrade')).toContain("will allow many: 'shared'.");
+  expect(await textOf('cluster', 'upgrade')).toMatch(/\[one-writer\].*\n +Found: shared\n/);
 
   let finished: string | undefined;
   const finishing = textOf('cluster', 'upgrade', '--finish', '--many-writers', 'idle').then((text) => {

@@ -186,13 +186,6 @@ describe('a command', () => {
     ],
     ['cluster remove n2 --force', 'removeNode', { node: 'n2', query: { force: true } }, { node: 'n2' }, 'Removed n2.'],
     [
-      'cluster upgrade --finish',
-      'finishUpgrade',
-      { body: { manyWriters: [] } },
-      { level: 2 },
-      'The cluster is at feature level 2. It can no longer be downgraded.',
-    ],
-    [
       'cluster transfer-leader n2',
       'transferLeader',
       { body: { to: 'n2' } },
@@ -233,6 +226,12 @@ describe('a command', () => {
     const forEyes = await runRow(line.split(' '), { socket: node.socketPath });
     expect([forEyes.stderr, forEyes.status]).toEqual(['', 0]);
     expect(forEyes.stdout).toContain(text);
+  });
+
+  it('cluster upgrade --finish raises the level without a terminal', async () => {
+    const { status, stdout } = await run('cluster upgrade --finish');
+    expect([status, stdout]).toEqual([0, 'The cluster is at feature level 2. It can no longer be downgraded.\n']);
+    expect(node.admin.calls.at(-1)).toEqual({ method: 'finishUpgrade', input: { body: { manyWriters: [] } } });
   });
 
   it('volume rm --if-exists succeeds if the volume does not exist', async () => {

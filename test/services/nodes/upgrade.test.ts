@@ -1,9 +1,7 @@
 /** What the plan of an upgrade states about the write log. */
 import { expect, it } from 'vitest';
-import { describeWriteLog } from '../../../src/api/text/write-log.ts';
 import { parseConfig } from '../../../src/daemon/config.ts';
 import { planWriteLog } from '../../../src/services/nodes/upgrade.ts';
-import { formatSize } from '../../../src/terminal/sizes.ts';
 import { selectLimit } from '../../../src/volume/write-log/budget.ts';
 
 const CEPH = 'store = { kind = "rados", mapsPool = "fast" }';
@@ -20,18 +18,14 @@ const configWith = (...lines: string[]) =>
     '/etc/archipelago/n1/node.toml',
   );
 
-const textOf = (...lines: string[]) => describeWriteLog(planWriteLog(7, configWith(...lines)), formatSize).join(' ');
-
 it('names the pool, the space and the setting', () => {
   expect(planWriteLog(7, configWith(CEPH))).toEqual({
     writeLog: { pool: 'fast', maxBytesPerNode: 2 ** 30, disabledBy: 'volume.writeLogBytes = 0' },
   });
-  expect(textOf(CEPH)).toMatch(/pool 'fast'.*each logged byte.*up to 1G per node.*`volume.writeLogBytes = 0`/);
-  expect(textOf(CEPH, 'volume.writeLogBytes = 0')).toContain('This node has disabled it.');
 });
 
 it('omits the write log in a directory store, and once it has started', () => {
-  expect(textOf('store = { kind = "file", directory = "store" }')).toBe('');
+  expect(planWriteLog(7, configWith('store = { kind = "file", directory = "store" }'))).toEqual({});
   expect(planWriteLog(8, configWith(CEPH))).toEqual({});
 });
 

@@ -100,7 +100,11 @@ describe('at level 7', () => {
 
   it('an upgrade exempts the shared and the named volumes before any listener has the level', async () => {
     const { registry, plan, finish } = await upgrading([1, 1]);
-    expect(await plan()).toEqual({ manyWriters: [{ id: String(DISK), name: 'disk' }], uncountedNodes: [] });
+    expect(await plan()).toEqual({
+      manyWriters: [{ id: String(DISK), name: 'disk' }],
+      uncountedNodes: [],
+      oldDevices: [],
+    });
     const changes: string[] = [];
     registry.onChange((change) =>
       changes.push(change.kind === 'volume' ? `${change.volume.manyWriters}` : change.kind),
@@ -108,7 +112,7 @@ describe('at level 7', () => {
     const { manyWriters } = await finish('idle', 'disk');
     expect(manyWriters.map(({ name }) => name)).toEqual(['disk', 'idle']);
     expect(changes).toEqual(['true', 'true', 'level']);
-    expect(await plan()).toEqual({ manyWriters: [], uncountedNodes: [] });
+    expect(await plan()).toEqual({ manyWriters: [], uncountedNodes: [], oldDevices: [] });
   });
 
   it('an upgrade leaves a volume with one writer alone, and refuses a snapshot', async () => {

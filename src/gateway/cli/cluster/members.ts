@@ -1,29 +1,13 @@
-/** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove`, `transfer-leader` and `upgrade`. */
+/** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove` and `transfer-leader`. */
 import { type Command, Option } from 'commander';
-import type { ClusterView, Output } from '../../../api/admin.ts';
-import type { AdminRequest } from '../../../api/client/client.ts';
+import type { Output } from '../../../api/admin.ts';
 import { type CliHandlers, type PlacementOptions, placementOf } from '../../../api/host/commands.ts';
-import { describeExcludedMembers } from '../../../api/text/excluded-members.ts';
-import { describeExempted, describeUpgradePlan } from '../../../api/text/many-writers.ts';
-import { unprotectedPortWarnings } from '../../../api/text/unprotected-ports.ts';
-import { describeWriteLog } from '../../../api/text/write-log.ts';
-import {
-  ArchipelagoError,
-  HOST_DIRECTORY,
-  hostPaths,
-  installation,
-  serviceNodes,
-  supports,
-} from '../../../base/index.ts';
+import { HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../../base/index.ts';
 import { table, warn } from '../../../terminal/output.ts';
-import { formatSize } from '../../../terminal/sizes.ts';
-import { visible } from '../../../terminal/text.ts';
 import { displayTime } from '../../../terminal/times.ts';
 import { addLeaf, type CliSession } from '../leaf.ts';
 import { parseDuration } from '../options/durations.ts';
-import { checkedName } from '../options/volume-names.ts';
 import { removeEach } from '../removals.ts';
-import { upgradeReport } from '../views.ts';
 import { outputFor } from './handler-output.ts';
 import {
   type DiskCacheFlags,
@@ -37,6 +21,7 @@ import {
   serviceOptions,
   zoneOption,
 } from './host-setup.ts';
+import { addUpgrade } from './upgrade.ts';
 
 export function addMemberCommands(cluster: Command, session: CliSession, handlers: CliHandlers): void {
   addInvitations(cluster, session);
@@ -70,73 +55,6 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
       return { json: view, text };
     },
   });
-}
-
-function addUpgrade(cluster: Command, session: CliSession): void {
-  addLeaf<{ finish?: true; manyWriters?: string[]; allowPlain?: true }>(cluster, session, {
-    usage: 'upgrade',
-    summary: 'Show the progress of a rolling upgrade, or finish it',
-    details:
-      'Upgrade and restart one node at a time. ' +
-      'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish. ' +
-      'The command first lists the admin ports without TLS, which serve only readers from feature level 8 on. ' +
-      'From that level a volume has one writer. The command lists the volumes with several attached clients that ' +
-      'have written, and --finish allows many writers for them. In an encrypted cluster, --finish is refused while a ' +
-      'schedule has a plain target, unless you pass --allow-plain. A share with an account then reaches only its ' +
-      'admins, and the command lists the members who lose access.',
-    options: [
-      new Option('--finish', 'raise the feature level to enable new features; this cannot be undone'),
-      new Option('--many-writers <volume...>', 'with --finish, also allow many writers for these volumes'),
-      new Option('--allow-plain', 'with --finish, let the schedules of an encrypted cluster keep their plain targets'),
-    ],
-    examples: ['cluster upgrade', 'cluster upgrade --finish', 'cluster upgrade --finish --many-writers ocfs2 gfs2'],
-    async run({ options, api }) {
-      if (options.finish === true) {
-        const manyWriters = options.manyWriters?.map((name) => checkedName(name));
-        const { allowPlain } = options;
-        const view = await api('finishUpgrade', manyWriters || allowPlain ? { body: { manyWriters, allowPlain } } : {});
-        warn(view.warnings);
-        const result = `The cluster is at feature level ${view.level}. It can no longer be downgraded.`;
-        const lines = [result, ...describeExempted(view.manyWriters), ...describeExcludedMembers(view.excludedMembers)];
-        return { json: view, text: lines.map((line) => visible(line)).join('\n') };
-      }
-      if (options.manyWriters !== undefined)
-        throw new ArchipelagoError('invalid-argument', '--many-writers needs --finish');
-      if (options.allowPlain) throw new ArchipelagoError('invalid-argument', '--allow-plain needs --finish');
-      const [view, diagnostics] = await Promise.all([api('clusterStatus'), api('diagnostics')]);
-      const warnings = unprotectedPortWarnings(diagnostics);
-      const plan = await requestPlan(api, view, warnings);
-      warn(warnings);
-      const nodes = view.nodes.map(({ name, up, version }) => ({ name, up, version }));
-      return {
-        json: { level: view.level, latestLevel: view.latestLevel, nodes, waitsFor: view.waitsFor, ...plan, warnings },
-        text: upgradeReport(view) + (plan ? planText(plan) : ''),
-      };
-    },
-  });
-}
-
-/** Returns null if the upgrade does not start the one-writer rule, or the request fails. */
-async function requestPlan(api: AdminRequest, { level, latestLevel, waitsFor }: ClusterView, warnings: string[]) {
-  if (waitsFor || supports(level, 'oneWriter') || !supports(latestLevel, 'oneWriter')) return null;
-  return api('upgradePlan').catch((error: unknown) => {
-    if (!(error instanceof ArchipelagoError)) throw error;
-    warnings.push(`the volumes with several writers are unknown: ${error.message}`);
-    return null;
-  });
-}
-
-function planText(plan: Output<'upgradePlan'>): string {
-  const lines = [...describeUpgradePlan(plan), 'Name any other shared disk with --many-writers.'];
-  if (plan.plainSchedules !== undefined)
-    lines.push(
-      '',
-      `The store is encrypted, but these schedules have plain targets: ${plan.plainSchedules.join(', ')}.`,
-      'Give each an encrypted one with `schedule update`, or add --allow-plain to --finish.',
-    );
-  for (const paragraph of [describeExcludedMembers(plan.excludedMembers), describeWriteLog(plan, formatSize)])
-    if (paragraph.length > 0) lines.push('', ...paragraph);
-  return `\n\n${lines.map((line) => visible(line)).join('\n')}`;
 }
 
 function addInvitations(cluster: Command, session: CliSession): void {

@@ -9,7 +9,7 @@ import { audienceKey, type ObjectKey, objectKey, placeOf, shareKey } from '../..
 import { objectOf } from '../../object-codec.ts';
 import { type MoveEnd, originOf } from '../../sharing/exposure.ts';
 import { isFolderLink, isMovingLink, setMoving } from '../../sharing/links.ts';
-import { folderPrefix, isFile, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
+import { folderPrefix, isFile, isKeptInbox, pathsAbove, type SharedPath } from '../../sharing/paths.ts';
 import { countedAudiences, sharedPathOf, tallyKey } from '../../sharing/records.ts';
 import { noteRevocation } from '../revocations.ts';
 import type { Step } from '../step.ts';
@@ -47,10 +47,6 @@ export function suspendLinksOfMoved(step: Step, clock: Clock, from: MoveEnd, to:
 }
 
 const hasFolderLink = ({ link }: SharedPath): boolean => isFolderLink(link) && !isMovingLink(link);
-
-/** An inbox that has never had a marker, such as one that version 0.7.0 has shared, outlives its files. */
-const isKeptInbox = ({ isFolder, grants, hasLostMarker }: SharedPath): boolean =>
-  isFolder && !hasLostMarker && grants.some(({ access }) => access === 'write');
 
 /** Clients may delete the marker of a folder before its files. */
 function noteLostMarker(step: Step, clock: Clock, removed: ObjectKey): void {

@@ -1,10 +1,9 @@
 /** The dialogs that change the membership or move work between nodes. */
 import type { NodeView } from '../../../../../api/admin.ts';
-import { describeExcludedMembers } from '../../../../../api/text/excluded-members.ts';
-import { describeExempted, describeUpgradePlan } from '../../../../../api/text/many-writers.ts';
-import { describeWriteLog } from '../../../../../api/text/write-log.ts';
+import { describeExempted } from '../../../../../api/text/many-writers.ts';
+import { detailsOf, OTHER_CHANGES } from '../../../../../api/text/upgrade-changes.ts';
 import { removalWarning } from '../../../../../api/voters.ts';
-import { formatBytes, plainText, plural, sentence } from '../../../../web/format.ts';
+import { plainText, plural, sentence } from '../../../../web/format.ts';
 import { api } from '../../api.ts';
 import { cluster } from '../../stream.ts';
 import {
@@ -94,22 +93,27 @@ export function confirmRemove({ name, up, volumes }: NodeView): void {
 }
 
 export async function confirmFinishUpgrade(): Promise<void> {
-  const ports = (await api('diagnostics')).nodes.flatMap(({ unprotectedAdminUrl }) => unprotectedAdminUrl ?? []);
-  const plan = await api('upgradePlan');
+  const { changes } = await api('upgradePlan');
   confirmAction({
     title: 'Finish the upgrade?',
     body: (
       <>
         <p>This enables the features of the new version. The nodes can then no longer be downgraded.</p>
-        <p>
-          {plainText(describeUpgradePlan(plan).join(' '))} For any other shared disk, use{' '}
-          <code>archipelago cluster upgrade --finish --many-writers</code> instead.
-        </p>
-        {describeExcludedMembers(plan.excludedMembers).map((line) => (
-          <p key={line}>{line}</p>
+        {changes.map((each) => (
+          <div key={each.code}>
+            <p>{plainText(each.change)}</p>
+            <ul>
+              {detailsOf(each).map(([label, text]) => (
+                <li key={text}>
+                  {label}: {plainText(text)}
+                </li>
+              ))}
+            </ul>
+          </div>
         ))}
-        {plan.writeLog && <p>{plainText(describeWriteLog(plan, formatBytes).join(' '))}</p>}
-        {ports.length > 0 && <p>These admin ports have no TLS, and then serve only readers: {ports.join(', ')}.</p>}
+        <p>
+          {OTHER_CHANGES} Options need the command <code>archipelago cluster upgrade --finish</code>.
+        </p>
       </>
     ),
     action: 'Finish the upgrade',
