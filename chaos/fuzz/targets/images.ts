@@ -165,6 +165,7 @@ export async function fuzzImageHeader(mutator: Mutator): Promise<void> {
   };
   const image = { account: 'acme', bucket: 'images', name: 'a', bytes: file.length } as Entry;
   const sizeBytes = await readDiskBytes({ send } as unknown as Session, image);
-  if (sizeBytes === null) throw missing('size');
-  assert(Number.isInteger(sizeBytes) && sizeBytes >= file.length);
+  // An image without a known signature counts as raw.
+  if (sizeBytes === null || sizeBytes === file.length) throw missing('size in the header');
+  assert(Number.isInteger(sizeBytes) && sizeBytes > file.length);
 }
