@@ -1,6 +1,7 @@
 /** Which changed defaults `cluster upgrade` lists. */
 import { describe, expect, it } from 'vitest';
 import { describeChanges } from '../../../src/api/text/upgrade-changes.ts';
+import { concernOfShare } from '../../../src/objects/upgrade/concerns.ts';
 import { listChanges, type UpgradeFacts } from '../../../src/services/nodes/upgrade-changes.ts';
 import { wrap } from '../../../src/terminal/wrap.ts';
 import { newAccountCluster } from '../accounts/account-cluster.ts';
@@ -96,4 +97,13 @@ describe('the survey of buckets', () => {
     calls.hold('scanEntries');
     expect((await survey())['stale-shares']).toMatchObject({ count: 0, unchecked: [expect.stringContaining('15 s')] });
   });
+});
+
+it.each([
+  ['read', 'unmarkedShare'],
+  ['write', null],
+] as const)('a %s share of version 0.7.0 with a file and without a marker is %s', (access, expected) => {
+  const path = { name: 'in', link: '', isFolder: true, grants: [{ access, text: 'partner', audience: 'partner' }] };
+  const first = [{ name: 'in/a', bytes: 1, contentType: 'text/plain' }];
+  expect(concernOfShare(path, { own: null, first, hasMore: false })).toBe(expected);
 });
