@@ -1,13 +1,14 @@
 /** A restored large object has its segments, and shares them with no other object. */
 import { expect, it } from 'vitest';
+import type { UploadCommit } from '../../../src/objects/calls.ts';
 import { twoSites } from './site.ts';
 
-const MANIFESTS = {
-  dynamic: (day: string) => [Buffer.alloc(0), { headers: { 'x-object-manifest': `parts/${day}` } }] as const,
-  static: (day: string) => [Buffer.from(`[{"name":"/parts/${day}"}]`), { slo: { size: 1, etag: day } }] as const,
+const KINDS = ['dynamic', 'static'] as const;
+const MANIFESTS: Record<(typeof KINDS)[number], (day: string) => [Buffer, Partial<UploadCommit>]> = {
+  dynamic: (day) => [Buffer.alloc(0), { headers: { 'x-object-manifest': `parts/${day}` } }],
+  static: (day) => [Buffer.from(`[{"name":"/parts/${day}"}]`), { slo: { size: 1, etag: day } }],
 };
 
-const KINDS = ['dynamic', 'static'] as const;
 const BUCKET = { bucket: { name: 'box' }, undelete: true };
 const COPIES = {
   'box/old': { ...BUCKET, object: { name: 'big', newName: 'old' } },
