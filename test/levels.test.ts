@@ -33,7 +33,8 @@ it('only the code that raises a cluster to the floor, or refuses an upgrade belo
     'src/daemon/floor-check.ts',
     'src/recovery/preparation.ts',
     'src/services/nodes/cluster-status.ts',
-    // It compares the members' versions with the newest level.
+    // These two compare the members' versions with the newest level.
+    'src/services/nodes/upgrade-facts.ts',
     'src/services/nodes/upgrade.ts',
     'src/setup/kubernetes/level-check.ts',
   ]);
