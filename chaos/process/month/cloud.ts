@@ -88,7 +88,9 @@ async function upgrade(month: CloudContext, cloud: Cloud): Promise<void> {
 
 async function finishUpgrade(month: CloudContext, cloud: Cloud): Promise<void> {
   const { cluster, standby, faults } = month;
-  await underLoad(cloud, () => cluster.json('cluster', 'upgrade', '--finish'));
+  // The disks' backups have a plain target.
+  const consent = cluster.isEncrypted ? ['--allow-plain'] : [];
+  await underLoad(cloud, () => cluster.json('cluster', 'upgrade', '--finish', ...consent));
   await standby.json('cluster', 'upgrade', '--finish');
   await expectLevel(month, PREVIOUS_LEVEL + 1);
   await addClass(month);

@@ -41,13 +41,13 @@ export class Schedules {
   }
 
   async create(): Promise<void> {
-    const { cluster, request, plan, diskBackups, siteBackups } = this.month;
+    const { request, plan, diskBackups, siteBackups } = this.month;
     const { cron } = this;
     await request('createSchedule', {
       body: { name: SNAPSHOTS, labels: WITH_SNAPSHOTS, cron, keep: plan.keptSnapshots },
     });
     await request('createSchedule', {
-      body: { ...diskBackups, ...cluster.plainTarget, labels: WITH_BACKUPS, cron, keep: plan.keptBackups },
+      body: { ...diskBackups, labels: WITH_BACKUPS, cron, keep: plan.keptBackups },
     });
     const key = randomBytes(32);
     writeFileSync(this.keyFile, key, { mode: 0o600 });
