@@ -3,10 +3,16 @@ import { cpSync, mkdtempSync, rmSync, type Stats, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { Level } from 'level';
+import { silentLog } from '../../../../src/base/index.ts';
+import { cipherOf } from '../../../../src/crypto/sealed-file.ts';
+import { systemClock } from '../../../../src/daemon/clock.ts';
+import { loadConfig } from '../../../../src/daemon/config.ts';
 import type { NodePaths } from '../../../../src/daemon/layout.ts';
+import { NodeKeys } from '../../../../src/daemon/node-keys.ts';
 import { machineKey } from '../../../../src/raft/applier.ts';
 import { decodeStateValue } from '../../../../src/raft/storage/records.ts';
 import { STATE_PREFIX, statePrefix } from '../../../../src/raft/storage/recovery.ts';
+import { SealedDatabase } from '../../../../src/raft/storage/sealed-database.ts';
 import { decodeEntry } from '../../../../src/registry/entries.ts';
 import { isBackupSnapshot } from '../../../../src/registry/index.ts';
 import { filesBelow } from '../../store-files.ts';
@@ -52,15 +58,11 @@ function listSizes(owner: string, directory: string, sizeOf = ({ size }: Stats) 
 }
 
 /** Reads the live records from a copy of a node's LevelDB. It throws if a compaction has disturbed the copy. */
-export async function measureRaft({ directory }: NodePaths): Promise<Measurements> {
+export async function measureRaft({ directory, config }: NodePaths): Promise<Measurements> {
   const copy = mkdtempSync(join(tmpdir(), 'raft-'));
   try {
     cpSync(join(directory, 'raft/log'), copy, { recursive: true });
-    const database = new Level<string, Uint8Array>(copy, { valueEncoding: 'view', createIfMissing: false });
-    const records = await database
-      .iterator()
-      .all()
-      .finally(() => database.close());
+    const records = await readRecords(copy, new NodeKeys(loadConfig(config), systemClock, silentLog));
     const { state = [], log = [] } = Object.groupBy(records, ([key]) =>
       key.startsWith(STATE_PREFIX) ? 'state' : 'log',
     );
@@ -70,6 +72,18 @@ export async function measureRaft({ directory }: NodePaths): Promise<Measurement
     };
   } finally {
     rmSync(copy, { recursive: true, force: true });
+  }
+}
+
+async function readRecords(directory: string, keys: NodeKeys): Promise<[string, Uint8Array][]> {
+  const files = new Level<string, Uint8Array>(directory, { valueEncoding: 'view', createIfMissing: false });
+  try {
+    const database = await SealedDatabase.open(files, directory, () => keys.nodeKey().then(cipherOf));
+    const records: [string, Uint8Array][] = [];
+    for await (const record of database.iterator({ gt: '!', lt: '~' })) records.push(record);
+    return records;
+  } finally {
+    await files.close();
   }
 }
 
