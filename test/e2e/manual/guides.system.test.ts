@@ -101,7 +101,7 @@ requireTools([...HYPERVISOR_TOOLS, 'jq', 'openssl', 'nbdinfo', 'perl', 'losetup'
   },
 );
 
-longOnly(requireTools(['qemu-img', 'qemu-io', 'jq', 'swift']))('the guide to data protection', () => {
+requireTools(['qemu-img', 'qemu-io', 'jq', 'swift'])('the guide to data protection', () => {
   daemonTest('leaves backups that restore, in a directory and in a bucket', async () => {
     const reader = startReader(await startCluster({ nodes: 1 }));
     await reader.type(`
@@ -123,7 +123,7 @@ longOnly(requireTools(['qemu-img', 'qemu-io', 'jq', 'swift']))('the guide to dat
   });
 });
 
-longOnly(requireTools(['aws', 'swift', 'rclone', 'curl', 'qemu-img', 'qemu-io']))('the guide to objects', () => {
+requireTools(['aws', 'swift', 'rclone', 'curl', 'qemu-img', 'qemu-io'])('the guide to objects', () => {
   daemonTest('serves the same objects to S3, Swift and volumes', async () => {
     const reader = startReader(await startCluster({ nodes: 1 }));
     await writeImages(reader);

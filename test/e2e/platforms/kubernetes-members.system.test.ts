@@ -14,6 +14,7 @@ import { LATEST_LEVEL } from '../../../src/registry/levels.ts';
 import { ownLoopback } from '../../../src/setup/local/ports.ts';
 import { block, fails, range, serveDriver } from '../../integrations/csi/driver.ts';
 import { ACCOUNT, FakeKubernetes } from '../../integrations/kubernetes/fake-api.ts';
+import { longOnly } from '../../support/long-only.ts';
 import { waitFor } from '../../support/wait.ts';
 import { writeNextVersion } from '../support/next-version.ts';
 import { LAUNCHER, run } from '../support/processes.ts';
@@ -165,47 +166,51 @@ it('lets workers join, return as new members and leave, and follows them with th
   expect(existsSync(join(home('worker'), 'former/removed'))).toBe(true);
 });
 
-it('creates no second cluster when the state or the store is missing, and restores the first', TIMEOUT, async () => {
-  const { fake, home, node, api, members } = await startSite();
-  const founder = node('voter');
-  const [lost] = await members('voter');
-  // kubelet sets this label when the CSI driver registers. This Node is on the second page of the list.
-  const { clusterId } = await api('identity');
-  fake.nodes.get('copy')!.labels = { 'csi.archipelago/cluster': clusterId };
-  await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
-  await api('createVolume', { body: { name: 'kept', size: 2 ** 20 } });
-  expect(await node('voter', { mode: 'check' }).ended).toBe(0);
-  await node('voter', { mode: 'check', store: 'empty' }).expectFailure('the store has no cluster');
-  writeFileSync(home('key'), 'a key for a plain store');
-  await node('voter', { mode: 'check', key: 'key' }).expectFailure('is not encrypted');
-  await node('worker', { key: 'key' }).expectFailure('is not encrypted');
-  await founder.stop();
-  const superblock = readFileSync(home('store/superblock'), 'utf8');
+longOnly(it)(
+  'creates no second cluster when the state or the store is missing, and restores the first',
+  TIMEOUT,
+  async () => {
+    const { fake, home, node, api, members } = await startSite();
+    const founder = node('voter');
+    const [lost] = await members('voter');
+    // kubelet sets this label when the CSI driver registers. This Node is on the second page of the list.
+    const { clusterId } = await api('identity');
+    fake.nodes.get('copy')!.labels = { 'csi.archipelago/cluster': clusterId };
+    await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
+    await api('createVolume', { body: { name: 'kept', size: 2 ** 20 } });
+    expect(await node('voter', { mode: 'check' }).ended).toBe(0);
+    await node('voter', { mode: 'check', store: 'empty' }).expectFailure('the store has no cluster');
+    writeFileSync(home('key'), 'a key for a plain store');
+    await node('voter', { mode: 'check', key: 'key' }).expectFailure('is not encrypted');
+    await node('worker', { key: 'key' }).expectFailure('is not encrypted');
+    await founder.stop();
+    const superblock = readFileSync(home('store/superblock'), 'utf8');
 
-  rmSync(home('voter'), { recursive: true });
-  const unmounted = () => node('voter', { store: 'empty' });
-  await unmounted().expectFailure(`the store has no cluster, but the Node copy belongs to the cluster ${clusterId}`);
-  fake.forbiddenPath = '/api/v1/nodes';
-  await unmounted().expectFailure('refused: planned 403', 5);
-  fake.forbiddenPath = null;
-  expect(readdirSync(home('empty'))).toEqual([]);
+    rmSync(home('voter'), { recursive: true });
+    const unmounted = () => node('voter', { store: 'empty' });
+    await unmounted().expectFailure(`the store has no cluster, but the Node copy belongs to the cluster ${clusterId}`);
+    fake.forbiddenPath = '/api/v1/nodes';
+    await unmounted().expectFailure('refused: planned 403', 5);
+    fake.forbiddenPath = null;
+    expect(readdirSync(home('empty'))).toEqual([]);
 
-  const waiting = node('voter');
-  await waiting.expectOutput('archipelago cluster restore');
-  await waiting.stop();
-  expect(readFileSync(home('store/superblock'), 'utf8')).toBe(superblock);
+    const waiting = node('voter');
+    await waiting.expectOutput('archipelago cluster restore');
+    await waiting.stop();
+    expect(readFileSync(home('store/superblock'), 'utf8')).toBe(superblock);
 
-  const paused = node('voter', { mode: 'pause' });
-  await paused.expectOutput('the release is paused');
-  await run(process.execPath, [LAUNCHER, ...JSON.parse(paused.output).recovery.split(' ').slice(1)]);
-  expect(await node('voter', { mode: 'check' }).ended).toBe(0);
-  await paused.stop();
-  node('voter');
-  expect(await members('voter')).not.toContain(lost);
-  expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
-});
+    const paused = node('voter', { mode: 'pause' });
+    await paused.expectOutput('the release is paused');
+    await run(process.execPath, [LAUNCHER, ...JSON.parse(paused.output).recovery.split(' ').slice(1)]);
+    expect(await node('voter', { mode: 'check' }).ended).toBe(0);
+    await paused.stop();
+    node('voter');
+    expect(await members('voter')).not.toContain(lost);
+    expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
+  },
+);
 
-it('creates an encrypted store, and joins, upgrades and restores only with its key', TIMEOUT, async () => {
+longOnly(it)('creates an encrypted store, and joins, upgrades and restores only with its key', TIMEOUT, async () => {
   const { home, node, controller, api, members } = await startSite();
   const key = 'right';
   for (const name of [key, 'wrong']) writeFileSync(home(name), randomBytes(32).toString('base64'));
@@ -250,39 +255,43 @@ it('creates an encrypted store, and joins, upgrades and restores only with its k
   expect(await api('listVolumes', {})).toMatchObject([{ name: 'kept' }]);
 });
 
-it('lets a later version return to this one until its upgrade is finished, also without a node', TIMEOUT, async () => {
-  const { fake, home, node, api, members } = await startSite();
-  writeNextVersion(home('next'));
-  for (const name of ['node_modules', 'build']) symlinkSync(resolve(name), join(home('next'), name));
-  const launcher = home('next/bin/archipelago.js');
-  const config = { http: { listen: `${fake.nodes.get('voter')!.address}:7003` } };
-  const check = (host = 'voter') => node(host, { mode: 'check', config: host === 'voter' ? config : {} });
-  let voter = node('voter');
-  await members('voter');
-  await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
-  await voter.stop();
-  expect(await check().ended, 'with the level of the registry backup').toBe(0);
+longOnly(it)(
+  'lets a later version return to this one until its upgrade is finished, also without a node',
+  TIMEOUT,
+  async () => {
+    const { fake, home, node, api, members } = await startSite();
+    writeNextVersion(home('next'));
+    for (const name of ['node_modules', 'build']) symlinkSync(resolve(name), join(home('next'), name));
+    const launcher = home('next/bin/archipelago.js');
+    const config = { http: { listen: `${fake.nodes.get('voter')!.address}:7003` } };
+    const check = (host = 'voter') => node(host, { mode: 'check', config: host === 'voter' ? config : {} });
+    let voter = node('voter');
+    await members('voter');
+    await waitFor(() => expect(existsSync(join(home('voter'), 'node/init-unfinished'))).toBe(false));
+    await voter.stop();
+    expect(await check().ended, 'with the level of the registry backup').toBe(0);
 
-  voter = node('voter', { launcher, config });
-  await members('voter');
-  const file = join(home('voter'), 'node/node.toml');
-  writeFileSync(file, `laterKey = true\n${readFileSync(file, 'utf8')}`);
-  expect(await check().ended).toBe(0);
+    voter = node('voter', { launcher, config });
+    await members('voter');
+    const file = join(home('voter'), 'node/node.toml');
+    writeFileSync(file, `laterKey = true\n${readFileSync(file, 'utf8')}`);
+    expect(await check().ended).toBe(0);
 
-  await api('finishUpgrade');
-  const refusal = `the cluster is at feature level ${LATEST_LEVEL + 1}`;
-  await check().expectFailure(refusal, 1);
-  // This host is about to become a voter, and has no member. The registry backup follows the level with a delay.
-  await waitFor(async () => expect(await check('copy').ended).toBe(1));
-  await voter.kill();
-  await check().expectFailure(refusal, 1);
-  expect(await node('voter', { mode: 'check', launcher }).ended).toBe(0);
+    await api('finishUpgrade');
+    const refusal = `the cluster is at feature level ${LATEST_LEVEL + 1}`;
+    await check().expectFailure(refusal, 1);
+    // This host is about to become a voter, and has no member. The registry backup follows the level with a delay.
+    await waitFor(async () => expect(await check('copy').ended).toBe(1));
+    await voter.kill();
+    await check().expectFailure(refusal, 1);
+    expect(await node('voter', { mode: 'check', launcher }).ended).toBe(0);
 
-  rmSync(home('store/registry'), { recursive: true });
-  await check().expectFailure('the feature level is unknown', 5);
-});
+    rmSync(home('store/registry'), { recursive: true });
+    await check().expectFailure('the feature level is unknown', 5);
+  },
+);
 
-it('lets an upgrade repair an installation that has found a port in use', TIMEOUT, async () => {
+longOnly(it)('lets an upgrade repair an installation that has found a port in use', TIMEOUT, async () => {
   const { fake, home, node, members } = await startSite();
   const { address } = fake.nodes.get('voter')!;
   const other = createServer().listen(7003, address);
